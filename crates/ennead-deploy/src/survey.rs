@@ -171,6 +171,9 @@ fn runs(live: &[Value], release: &Release<'_>) -> bool {
 }
 
 /// Returns whether a live object has all fields of the wanted one.
+///
+/// This compares JSON, because Kubernetes fills in defaults at every depth, so typed objects are
+/// never equal. A list of fields to compare would miss each field that a manifest gains later.
 fn is_as(live: &Value, wanted: &Value) -> bool {
     let mut wanted = wanted.clone();
     let Some(fields) = wanted.as_object_mut() else { return false };
