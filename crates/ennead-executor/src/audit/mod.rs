@@ -40,6 +40,12 @@ pub struct Recorded {
     pub notes: Vec<String>,
 }
 
+/// What the nodes had at one moment.
+pub struct Seen {
+    valid: Vec<Fetched>,
+    notes: Vec<String>,
+}
+
 impl Recorder {
     /// Writes a record on this machine and sends it to the keepers. Before that, fetches other
     /// operators' records from `nodes`. `make` receives the number of nodes that returned a valid
@@ -55,18 +61,33 @@ impl Recorder {
         at: Timestamp,
         make: impl FnOnce(u64) -> Event,
     ) -> Result<Recorded, LogError> {
-        let mut recorded = Recorded::default();
-        let fetched = self.fetch(copies, nodes, &mut recorded).await?;
+        self.record_after(self.fetch(copies, nodes).await?, copies, nodes, at, make).await
+    }
+
+    /// Like [`Recorder::record`], if `nodes` have been asked already. That may be a while ago: a
+    /// keeper whose copy has changed since refuses the record, and all are asked again.
+    pub async fn record_after(
+        &self,
+        seen: Seen,
+        copies: &dyn Copies,
+        nodes: &[NodeName],
+        at: Timestamp,
+        make: impl FnOnce(u64) -> Event,
+    ) -> Result<Recorded, LogError> {
+        let Seen { valid: fetched, notes } = seen;
+        let mut recorded = Recorded { notes, ..Recorded::default() };
 
         let event = make(u64::try_from(fetched.len()).unwrap_or(u64::MAX));
         let mut records = self.add(&fetched, at, Some(event))?;
         if !self.send(copies, &fetched, &records, &mut recorded).await {
             // Another operator has written in the meantime: merge their records and send again.
-            let fetched = self.fetch(copies, nodes, &mut recorded).await?;
+            let Seen { valid: fetched, notes } = self.fetch(copies, nodes).await?;
+            recorded.notes.extend(notes);
             records = self.add(&fetched, at, None)?;
             self.send(copies, &fetched, &records, &mut recorded).await;
         }
 
+        recorded.notes.dedup();
         let new_record = records.iter().rfind(|record| record.at == at && record.who == self.who);
         recorded.hash = new_record.map(|record| record.hash.clone());
         Ok(recorded)
@@ -82,20 +103,19 @@ impl Recorder {
         nodes: &[NodeName],
         at: Timestamp,
     ) -> Result<Vec<Record>, LogError> {
-        let mut recorded = Recorded::default();
-        let fetched = self.fetch(copies, nodes, &mut recorded).await?;
-        self.add(&fetched, at, None)
+        self.merge(&self.fetch(copies, nodes).await?, at)
     }
 
-    async fn fetch(
-        &self,
-        copies: &dyn Copies,
-        nodes: &[NodeName],
-        recorded: &mut Recorded,
-    ) -> Result<Vec<Fetched>, LogError> {
+    /// Adds other operators' records to the log on this machine, and returns the whole log.
+    pub fn merge(&self, seen: &Seen, at: Timestamp) -> Result<Vec<Record>, LogError> {
+        self.add(&seen.valid, at, None)
+    }
+
+    /// Reads the copies of these nodes.
+    pub async fn fetch(&self, copies: &dyn Copies, nodes: &[NodeName]) -> Result<Seen, LogError> {
         let (local, _) = self.log.examine()?;
 
-        let mut valid = Vec::new();
+        let (mut valid, mut notes) = (Vec::new(), Vec::new());
         for fetched in fetch(copies, nodes, &local, &self.platform).await {
             match fetched {
                 Ok(fetched) => valid.push(fetched),
@@ -103,7 +123,7 @@ impl Recorder {
                     tracing::debug!(%node, problem = problem.text(), "no copy of the audit log");
                     if problem.is_damage() {
                         let text = problem.text();
-                        recorded.notes.push(format!("the copy on {node} is ignored: {text}"));
+                        notes.push(format!("the copy on {node} is ignored: {text}"));
                     }
                 }
             }
@@ -112,7 +132,7 @@ impl Recorder {
         if let Some(copy) = longest(&valid) {
             let common = common_length(&local, &copy.records);
             if common < local.len().min(copy.records.len()) {
-                recorded.notes.push(format!(
+                notes.push(format!(
                     "this machine's log and the copy on {} differ after record {common}; the \
                      log now has the records of both",
                     copy.node
@@ -120,8 +140,7 @@ impl Recorder {
             }
         }
 
-        recorded.notes.dedup();
-        Ok(valid)
+        Ok(Seen { valid, notes })
     }
 
     fn add(

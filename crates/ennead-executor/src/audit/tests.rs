@@ -145,6 +145,22 @@ async fn another_operator_continues_where_the_first_stopped() {
 }
 
 #[tokio::test]
+async fn a_record_that_is_written_after_the_copies_were_read_is_kept() {
+    let bench = Bench::new();
+    let (anna, bert) = (bench.operator("anna"), bench.operator("bert"));
+    let seen = anna.fetch(&bench.copies, &bench.nodes).await.unwrap();
+    bench.begin(&bert, "one").await;
+
+    let at = "2026-11-23T12:00:01Z".parse().unwrap();
+    let event = |_| Event::Accessed { command: "ssh".to_owned() };
+    anna.record_after(seen, &bench.copies, &bench.nodes, at, event).await.unwrap();
+
+    let records = anna.log.examine().unwrap().0;
+    assert_eq!(records.len(), 2);
+    assert_eq!(bench.copies.of("a"), records);
+}
+
+#[tokio::test]
 async fn records_of_operators_who_reached_different_nodes_are_merged() {
     let bench = Bench::new();
     let (anna, bert) = (bench.operator("anna"), bench.operator("bert"));

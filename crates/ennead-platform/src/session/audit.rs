@@ -7,7 +7,7 @@ use std::time::Duration;
 use ennead_audit::{
     AuditLog, Ending, Event, LogError, Outdated, Run, Tally, Verdict, Who, keepers, outdated, runs,
 };
-use ennead_executor::audit::Recorder;
+use ennead_executor::audit::{Recorder, Seen};
 use ennead_executor::walk::WalkReport;
 use ennead_host::{Command, clock, environment};
 use ennead_model::{Digest, NodeName, Plan, sha256_hex};
@@ -51,12 +51,14 @@ impl Session {
         command: &str,
         plan: Option<&Plan>,
     ) -> Result<AuditRun<'_>, CommandError> {
+        let (recorder, pool, nodes) = (self.recorder()?, self.pool.as_ref(), self.pool.names());
+        let seen = recorder.fetch(pool, &nodes).await.map_err(|error| nothing_changed(&error))?;
+
         let sends_secrets = self.purpose == Purpose::Change;
         if sends_secrets && self.is_newest.get().is_none() {
-            self.refuse_older(false).await?;
+            self.refuse_older(&recorder, &seen, false)?;
         }
 
-        let recorder = self.recorder()?;
         let revision = self.raised_revision.get().copied().unwrap_or_else(|| self.vault.revision());
         let make = |copies_seen| Event::Began {
             command: command.to_owned(),
@@ -65,8 +67,7 @@ impl Session {
             plan_sha256: plan.map(digest),
             copies_seen,
         };
-        let nodes = self.pool.names();
-        let begun = recorder.record(self.pool.as_ref(), &nodes, clock::now(), make);
+        let begun = recorder.record_after(seen, pool, &nodes, clock::now(), make);
         let begun = begun.await.map_err(|error| nothing_changed(&error))?;
         begun.notes.iter().for_each(|note| ui::say(format!("audit: {note}")));
 
@@ -160,7 +161,9 @@ impl Session {
     /// The operator does not agree, or the errors of [`Session::begin_audit`].
     pub async fn require_newest(&self) -> Result<(), CommandError> {
         self.refuse_revoked_keys()?;
-        self.refuse_older(true).await?;
+        let recorder = self.recorder()?;
+        let seen = recorder.fetch(self.pool.as_ref(), &self.pool.names()).await;
+        self.refuse_older(&recorder, &seen.map_err(|error| nothing_changed(&error))?, true)?;
         self.allow_older();
         Ok(())
     }
@@ -177,10 +180,13 @@ impl Session {
         self.is_newest.get_or_init(|| ());
     }
 
-    async fn refuse_older(&self, spec_too: bool) -> Result<(), CommandError> {
-        let nodes = self.pool.names();
-        let recorder = self.recorder()?;
-        let records = recorder.catch_up(self.pool.as_ref(), &nodes, clock::now()).await;
+    fn refuse_older(
+        &self,
+        recorder: &Recorder,
+        seen: &Seen,
+        spec_too: bool,
+    ) -> Result<(), CommandError> {
+        let records = recorder.merge(seen, clock::now());
         let runs = runs(&records.map_err(|error| nothing_changed(&error))?);
 
         let spec = Digest(self.spec_sha256.clone());
