@@ -13,7 +13,7 @@ use futures::{StreamExt as _, stream};
 use super::build_paths::read_dockerfile;
 use super::build_secrets::BuildSecrets;
 use super::builder::{BuildJob, Builder, Facts, PLATFORM};
-use super::{buildah, built_in, docker};
+use super::{buildah, built_in, docker, stand_ins};
 
 /// Directories whose files may be lost when a replica ends.
 const EPHEMERAL: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/cache"];
@@ -78,7 +78,7 @@ async fn unchanged(
     let job = job(global, spec, app, source, vault).ok()?;
     let store = paths::builder(spec, app, &job.context);
     let image = buildah::current(&job, &store).await.ok()??;
-    accept(Builder::Buildah, app, &image).await.ok()
+    accept(global, spec, Builder::Buildah, app, &image).await.ok()
 }
 
 /// Builds or pulls the image of an application on this machine, and returns its local ID.
@@ -107,17 +107,24 @@ pub async fn make(
             }
         }
     };
-    accept(builder, app, &image).await
+    accept(global, spec, builder, app, &image).await
 }
 
 /// Returns the local ID of an image, unless the application must not run it.
-async fn accept(builder: Builder, app: &App, image: &str) -> Result<String, CommandError> {
+async fn accept(
+    global: &Global,
+    spec: &Spec,
+    builder: Builder,
+    app: &App,
+    image: &str,
+) -> Result<String, CommandError> {
     let facts = match builder {
         Builder::Buildah => buildah::inspect(image).await?,
         Builder::Docker => docker::inspect(image).await?,
     };
     refuse_foreign(app, &facts)?;
     refuse_volumes(app, &facts)?;
+    stand_ins::refuse(global, spec, app, &facts)?;
     Ok(facts.id)
 }
 

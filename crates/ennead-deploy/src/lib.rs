@@ -45,7 +45,7 @@ mod rollout;
 pub mod routes;
 mod secrets;
 mod settings;
-pub mod stand_ins;
+mod stand_ins;
 pub mod survey;
 #[cfg(test)]
 mod testing;

@@ -26,9 +26,7 @@ use crate::registries::{self, known_name};
 use crate::release::{IfUnchanged, Version};
 use crate::routes::{self, Stages};
 use crate::survey::{self, Survey};
-use crate::{
-    bucket, build_secrets, deploy, find, image, listing, open_backups, origin, prune, stand_ins,
-};
+use crate::{bucket, build_secrets, deploy, find, image, listing, open_backups, origin, prune};
 
 /// Chooses the applications and plans their deploy. Lists their secrets that were created after
 /// `begun`, the time just before the session was opened.
@@ -57,7 +55,6 @@ pub async fn carry_out(
 ) -> Result<(), CommandError> {
     // Building needs no lock, so others can change the platform in the meantime.
     let built = image::make_all(global, session.spec(), &plan.apps, Some(session.vault())).await?;
-    stand_ins::refuse(global, session.spec(), &plan.apps, &built).await?;
     let mut versions = Vec::new();
     for (app, image) in plan.apps.iter().zip(&built) {
         let (settings, image) = (deploy::settings(session, app)?, known_name(&app.name, image));

@@ -28,7 +28,8 @@ listed() { name=$1 awk '$2 == ENVIRON["name"] || $2 == ENVIRON["name"] ":latest"
 
 has_image() { [[ $listing == */"${1##*/}"* ]] && buildah inspect --type image -- "$1" &> /dev/null; }
 
-is_application() { [ -n "$(buildah inspect --type image --format '{{index .OCIv1.Config.Labels "ennead"}}' "$1")" ]; }
+# label IMAGE NAME
+label() { buildah inspect --type image --format "{{index .OCIv1.Config.Labels \"$2\"}}" "$1"; }
 
 # Finds the base images that this machine has, or can pull with the operator's logins; but no application's image.
 find_bases() {
@@ -44,7 +45,7 @@ find_bases() {
         if ! id=$(buildah pull --quiet --policy=$policy "${platform[@]}" "docker://$name"); then
             [ "$stage" != check ] || exit 0
             echo "$1" >> "$work/not-pulled"
-        elif [ -e "$store/has-$id" ] || ! is_application "$id"; then
+        elif [ -e "$store/has-$id" ] || [ -z "$(label "$id" ennead)" ]; then
             options+=("--build-context=$1=container-image://localhost/base:$id")
             bases+=("$id")
         fi
@@ -273,6 +274,12 @@ if [ "$last" ] && [ "$(cat "$store/built-$last" 2> /dev/null)" = "$inputs" ]; th
     exit
 fi
 [ "$stage" != check ] || exit 0
+
+# An image inherits labels only from its last stage, but may get files from a stand-in in any.
+for id in "${bases[@]}"; do
+    original=$(label "$id" ennead.stand-in)
+    [ -z "$original" ] || options+=("--label=ennead.stand-in=$original")
+done
 
 umask 022
 # The builder of root is another user, which may need a copy.

@@ -20,7 +20,7 @@ use super::{REQUEST, Request, TOKEN, Token, VARIABLE, VERSION, decode, encode};
 use crate::export::Export;
 use crate::plan::Options;
 use crate::upload::BLOBS_AT_ONCE;
-use crate::{find, image, origin, stand_ins};
+use crate::{find, image, origin};
 
 /// Builds and deploys the named applications, or all of the key's, and calls `on_deployed` after
 /// each. Returns the node's exit status. A key may not prune.
@@ -49,7 +49,6 @@ pub async fn deploy(
     }
 
     let images = image::make_all(global, &spec, &apps, None).await?;
-    stand_ins::refuse(global, &spec, &apps, &images).await?;
     let mut exports = Vec::new();
     for (app, image) in apps.iter().zip(&images) {
         exports.push(tell_while(&format!("compressing {}", app.name), Export::of(image)).await?);

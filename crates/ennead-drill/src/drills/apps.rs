@@ -8,7 +8,7 @@ use ennead_deploy::cluster::{Cluster, Failure};
 use ennead_deploy::objects::Kind;
 use ennead_deploy::release::IfUnchanged;
 use ennead_deploy::routes::require_routes;
-use ennead_deploy::{find, image, on_node, stand_ins};
+use ennead_deploy::{find, image, on_node};
 use ennead_host::clock::wait_until;
 use ennead_model::{App, AppName, NodeName, components};
 use ennead_platform::Global;
@@ -132,7 +132,6 @@ async fn rehearse(
         }
         client.served_since(Duration::ZERO).await?;
         let image = image::make(global, session.spec(), app, Some(session.vault())).await?;
-        stand_ins::refuse(global, session.spec(), &[app], std::slice::from_ref(&image)).await?;
         let image = ennead_deploy::registries::push(session, app, &image).await?;
         change(session, &cluster, app, &image).await?;
         client.served_since(client.clock.elapsed()).await?;

@@ -87,6 +87,32 @@ fn a_build_finds_no_image_of_another_application_with_its_context() {
 }
 
 #[test]
+fn a_real_cloud_gets_no_image_with_a_stand_in_in_any_stage() {
+    const STAND_IN: &str = "localhost/ennead-stand-in-only-a-test:1";
+    const MAKE: &str = "base=$(buildah from scratch) && buildah copy $base ennead.toml /file \
+                        && buildah config --label ennead.stand-in=only-a-test:1 $base \
+                        && mkdir app && buildah commit --rm $base";
+
+    require_a_machine_for_servers();
+    let app = "[apps.staged]\nsource = \"app\"\n";
+    let place =
+        Place::new("stages", &[include_str!("../../../../examples/compact.toml"), app].concat());
+    shell(&place, &format!("{MAKE} {STAND_IN}")).expect_code(0);
+    let build = ["--endpoint", "https://cloud.invalid/v1", "deploy", "--build-only", "staged"];
+
+    let stages = "FROM only-a-test:1 AS first\nFROM scratch\nCOPY --from=first /file /\n";
+    place.put("app/Dockerfile", stages);
+    let (for_lab, for_cloud) = (place.ennead(&build[2..]), place.ennead(&build));
+    place.put("app/Dockerfile", "FROM scratch\nCOPY Dockerfile /\n");
+    let without = place.ennead(&build);
+    shell(&place, &format!("buildah rmi localhost/crm/staged; buildah rmi {STAND_IN}"));
+
+    for_lab.expect_code(0);
+    for_cloud.expect_error("staged: its image comes from a stand-in for only-a-test:1");
+    without.expect_code(0);
+}
+
+#[test]
 fn only_new_layers_leave_the_sandbox() {
     /// Notes how many KiB each import gets.
     const SPY: &str = r#"#!/bin/sh
