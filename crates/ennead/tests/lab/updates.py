@@ -19,8 +19,11 @@ assert (done.returncode, done.stdout) == (0, ""), done
 
 vendor = Path("/srv/grafana.sources").read_text().replace("{{ key }}", "/expired.asc").replace("https://", "file:/")
 (SOURCES / "grafana.sources").write_text(vendor)
+old_list = Path("/var/lib/apt/lists/_apt.grafana.com_dists_stable_main_binary-amd64_Packages")
+old_list.touch()
 done = refresh()
 assert done.returncode == 0 and "no updates from /etc/apt/sources.list.d/grafana.sources" in done.stdout, done
+assert not old_list.exists(), "the upgrade would still use the vendor's repository"
 
 (SOURCES / "debian.list").write_text("deb [trusted=yes] file:/nowhere ./\n")
 assert refresh().returncode != 0
