@@ -185,7 +185,26 @@ async fn checked_steps(
     if whole.steps.len() > needed.steps.len() || !whole.blocked.is_empty() {
         ui::say("The platform differs from the spec in other ways too; see `ennead plan`.");
     }
+    warn_of_removed_rules(inventory, &needed.steps);
     Ok(needed.steps)
+}
+
+/// The rules of all applications come from this machine, which may lack another's directory.
+fn warn_of_removed_rules(inventory: &Inventory, steps: &[Step]) {
+    let mut apps = BTreeSet::new();
+    for step in steps {
+        if let StepAction::Converge { order } = &step.action
+            && let Some(instance) = inventory.observation(order.node.as_str(), &order.component)
+        {
+            apps.extend(prometheus::removed_rules(order, instance));
+        }
+    }
+
+    let (warning, hint) = (ui::paint("warning", ui::Tone::Warn), ui::paint("hint", ui::Tone::Good));
+    for app in apps {
+        ui::say(format!("{warning}: this deploy removes the alert rules of {app}"));
+        ui::say(format!("  {hint}: to get them back, deploy from a checkout with its alerts.yml"));
+    }
 }
 
 /// Returns the poolers and proxies that `up` has yet to install on workers. Without them, new

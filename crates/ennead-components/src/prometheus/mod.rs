@@ -13,7 +13,7 @@ mod spec;
 pub use action::Action;
 pub use grafana::dashboards;
 pub use plan::{TimeRange, alerts_api, alerts_request, queries, query};
-pub use rules::{alert_names, changes_rules};
+pub use rules::{alert_names, changes_rules, removed_rules};
 pub use spec::{Email, Options, RemoteWrite};
 
 use ennead_model::{ComponentName, components};

@@ -68,6 +68,13 @@ fn differ(order: &NodeOrder, instance: &Observation) -> bool {
         || instance.drift.iter().any(|line| line.starts_with(PATH))
 }
 
+/// Returns the applications whose rules an order removes from an instance.
+pub fn removed_rules(order: &NodeOrder, instance: &Observation) -> Vec<String> {
+    let Some(outline) = &instance.outline else { return Vec::new() };
+    let topics = outline.changes(order, &Fingerprints::new()).removed;
+    topics.iter().filter_map(|topic| topic.strip_prefix(TOPIC)).map(str::to_owned).collect()
+}
+
 /// Returns the names of all alerts: those of the platform's components, and of applications.
 pub fn alert_names(context: &Context<'_>) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
@@ -109,15 +116,25 @@ mod tests {
         assert_eq!(thief.references().unwrap(), order(None).references().unwrap());
     }
 
+    fn instance(last: Option<&NodeOrder>, drift: &str) -> Observation {
+        Observation {
+            outline: last.map(|it| Box::new(Outline::of(it, &Fingerprints::new()))),
+            drift: vec![drift.to_owned()],
+            ..Observation::new(Known::Known(Health::Healthy), Known::Known(Value::Null))
+        }
+    }
+
+    #[test]
+    fn an_application_that_loses_its_rules_is_named() {
+        let installed = instance(Some(&order(Some("one"))), "");
+        assert_eq!(removed_rules(&order(None), &installed), ["shop"]);
+        assert!(removed_rules(&order(Some("other")), &installed).is_empty());
+    }
+
     #[test]
     fn new_changed_removed_and_refused_rules_are_changes_and_nothing_else_is() {
         let changes = |before: Option<&NodeOrder>, drift: &str, next: &NodeOrder| {
-            let instance = Observation {
-                outline: before.map(|it| Box::new(Outline::of(it, &Fingerprints::new()))),
-                drift: vec![drift.to_owned()],
-                ..Observation::new(Known::Known(Health::Healthy), Known::Known(Value::Null))
-            };
-            differ(next, &instance)
+            differ(next, &instance(before, drift))
         };
         let (none, one, other) = (order(None), order(Some("one")), order(Some("other")));
 
