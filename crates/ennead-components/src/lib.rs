@@ -59,6 +59,7 @@ mod secret;
 pub mod stall;
 pub mod status;
 pub mod supabase;
+mod system_disk;
 pub mod tang;
 pub mod valkey;
 pub mod volume_backup;

@@ -7,11 +7,10 @@ use super::Options;
 use super::space::{ScratchVolume, Settings};
 use crate::Context;
 use crate::disks::volume_id;
+use crate::system_disk::system_gb;
 use crate::wal_archive::{is_repository, repository_nodes};
 
 const EXPECTED_PLACE: &str = "components.postgres.expected_gb";
-/// What the system and its logs need of a server's own disk, in GB.
-const SYSTEM_GB: u64 = 20;
 
 /// Returns the nodes that run restore tests and copies: each node that keeps backups. With only a
 /// bucket, that is one database node without pods, because those have the data and the keys anyway.
@@ -53,7 +52,8 @@ fn own_room_gb(fleet: &Fleet, node: &Node, expected_gb: u32) -> u64 {
     let Some(server) = Catalogue::embedded().server_type(&node.server_type) else {
         return u64::MAX;
     };
-    let room = (server.disk_gb * (100 - own_spare_percent(node)) / 100).saturating_sub(SYSTEM_GB);
+    let room =
+        (server.disk_gb * (100 - own_spare_percent(node)) / 100).saturating_sub(system_gb(node));
 
     if fleet.volumes.values().any(|volume| volume.node == node.name) {
         room

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use askama::Template;
-use ennead_model::{Catalogue, Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::Options;
 use crate::action::{
@@ -14,6 +14,7 @@ use crate::action::{
 use crate::kubernetes::deploy_keys;
 use crate::leaf::{CA_PATH, internal_name};
 use crate::render::render;
+use crate::system_disk::requests_gib;
 use crate::{ALL, Context, Declaration, Peers, haproxy, runs_on};
 
 const HEALTH_DEADLINE_S: u32 = 30;
@@ -35,9 +36,6 @@ const HOST_KEY_PATH: &str = "/etc/ssh/ssh_host_ed25519_key";
 const SYSTEM_MIB: u32 = 256;
 /// Disk space for the system with the packages of every component, and for the journal, in GiB.
 const SYSTEM_GIB: u32 = 3;
-/// The journal that holds an hour of 100,000 requests a minute, in GiB. Measured: 512 MiB hold four
-/// minutes.
-const REQUESTS_GIB: u32 = 8;
 
 const JOURNALD_PATH: &str = "/etc/systemd/journald.conf.d/ennead.conf";
 const APT_PATH: &str = "/etc/apt/apt.conf.d/99ennead";
@@ -166,14 +164,6 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
             include_str!("templates/ennead-private-address.service"),
         ),
     ]
-}
-
-/// Returns the size of a load balancer's journal in GiB, which is at most a tenth of the disk;
-/// `None` for other nodes.
-fn requests_gib(node: &Node) -> Option<u32> {
-    let server = Catalogue::embedded().server_type(&node.server_type);
-    let tenth = server.and_then(|it| u32::try_from(it.disk_gb / 10).ok()).unwrap_or(REQUESTS_GIB);
-    node.components.contains(components::HAPROXY).then_some(tenth.min(REQUESTS_GIB))
 }
 
 fn journald(node: &Node) -> String {

@@ -6,11 +6,10 @@ use ennead_model::{Catalogue, Finding, Fleet, Node, Volume};
 use super::{NAME, Options};
 use crate::Context;
 use crate::disks::{database_volume, database_volume_name};
+use crate::system_disk::system_gb;
 
 const DISK_PLACE: &str = "components.postgres.disk_gb";
 pub(super) const EXPECTED_PLACE: &str = "components.postgres.expected_gb";
-/// What the system, WAL and logs need of a server's own disk, in GB.
-const SYSTEM_GB: u64 = 20;
 
 /// Returns the Hetzner volumes that `disk_gb` asks for.
 pub fn volumes(fleet: &Fleet, options: &Options) -> Vec<Volume> {
@@ -51,7 +50,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
 pub(super) fn own_disk_gb(node: &Node) -> u64 {
     let server = Catalogue::embedded().server_type(&node.server_type);
     // A server type that is newer than the catalogue is not checked.
-    server.map_or(u64::MAX, |server| server.disk_gb.saturating_sub(SYSTEM_GB))
+    server.map_or(u64::MAX, |server| server.disk_gb.saturating_sub(system_gb(node)))
 }
 
 /// Returns the size of a disk that holds this many GB without the alert `DiskFull`, which fires at

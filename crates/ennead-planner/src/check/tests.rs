@@ -218,6 +218,8 @@ fn the_hints_for_a_large_database_lead_to_a_spec_with_room() {
         ["crm-svc-hil-1", "crm-svc-ash-1"].map(disk).concat()
     };
     assert_eq!(hints(""), "");
+    // Twice this fits on 160 GB, but not beside the journal of a load balancer.
+    assert!(hints("[components.postgres]\nexpected_gb = 60").contains("disk_gb = 140"));
 
     let first = hints("[components.postgres]\nexpected_gb = 2000");
     assert!(first.contains("disk_gb = 4500") && first.contains("size_gb = 8700"), "{first}");
