@@ -309,7 +309,8 @@ impl Migration<'_> {
         if matches!(stop, Stop::Cancelled) {
             error = error.hint(format!(
                 "golang-migrate and Prisma must be told to forget the attempt: see \
-                 docs/guide/deploy.md; `lock_timeout_s = 0` in [apps.{app}] lets queries wait instead"
+                 docs/reference/applications.md#migrations; `lock_timeout_s = 0` in [apps.{app}] \
+                 lets queries wait instead"
             ));
         }
         error.hint(NOT_REPLACED)

@@ -43,7 +43,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
     for component in [components::REGISTRY, components::KUBERNETES, components::KUBELET] {
         if !section.is_empty() && fleet.running(component).next().is_none() {
             let message = format!("applications need the component {component}");
-            let hint = "add it to the components of a tier; see docs/guide/deploy.md";
+            let hint = "add it to the components of a tier; see docs/guide/kubernetes.md";
             section.note(Finding::error("apps-without", section.path(), message).hint(hint));
         }
     }

@@ -340,7 +340,7 @@ impl Backing<'_> {
             table.ask(format!(
                 "{server} had wal_level=logical, but an application's login cannot read changes \
                  here: the program that does needs a slot, a role and a publication, as \
-                 docs/guide/database.md shows for Debezium"
+                 docs/reference/database.md#change-data-capture shows for Debezium"
             ));
         }
 

@@ -69,7 +69,7 @@ fn source() -> Result<Project, CommandError> {
     let read = |name: &str| {
         environment::read(name).ok_or_else(|| {
             CommandError::usage(format!("the variable {name} is not set"))
-                .hint("see \"Move in\" in docs/guide/supabase.md")
+                .hint("see docs/guide/supabase.md#import-a-hosted-project")
         })
     };
     let invalid = |name: &'static str| move |error| CommandError::usage(format!("{name}: {error}"));
