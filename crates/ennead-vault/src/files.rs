@@ -185,12 +185,15 @@ impl VaultFiles {
     ) -> Result<(), VaultError> {
         let _lock = store::lock_dir(&self.vault)?;
         let mut vault = self.load()?;
-        vault.revise();
+        let before = vault.recipients.clone();
         change(&mut vault)?;
 
         // Writes the vault first: if this process dies between the two writes, the next run reports
         // the difference, and repeating this command writes the list.
-        self.write(&vault)?;
+        if vault.recipients != before {
+            vault.revise();
+            self.write(&vault)?;
+        }
         let name = self.vault.file_name().unwrap_or_default();
         Ok(store::replace(&self.recipients, vault.recipients.render(name).as_bytes())?)
     }

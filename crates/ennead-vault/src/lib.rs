@@ -38,6 +38,7 @@ pub use keys::{new_ssh_key, random_password};
 pub use life::Life;
 pub use lockout::{Lockout, Reach, Stage};
 pub use recipient::new_wireguard_key;
+pub use recipients::check_recipient;
 pub use requirements::{LeafRequest, Requirements};
 pub use resolve::Resolver;
 pub use secrets::{Edited, SecretFacts};
@@ -151,7 +152,7 @@ impl VaultError {
             Self::WrongIdentity { identity, .. } => {
                 format!(
                     "add the right identity to {identity}, or ask an operator who can open the vault to run \
-                    `ennead secret recipients add`"
+                    `ennead people add`"
                 )
             }
             Self::OtherPlatform { own, .. } => format!(

@@ -38,7 +38,7 @@ impl Recipients {
     /// Returns the text of the file beside the vault.
     pub(super) fn render(&self, vault: &str) -> String {
         let mut text = format!(
-            "# Who can open {vault}. Written by `ennead secret recipients add` and `remove`;\n\
+            "# Who can open {vault}. Written by `ennead people add` and `remove`;\n\
             # lines that are added by hand are refused.\n"
         );
         for (name, recipient) in &self.0 {
@@ -54,8 +54,7 @@ impl Recipients {
         let in_vault: BTreeSet<&str> = self.0.values().map(String::as_str).collect();
         if let Some(extra) = written.iter().find(|key| !in_vault.contains(key.as_str())) {
             let what = format!("names {extra}, for whom the vault is not encrypted");
-            let hint = "remove the line, or give them access: `ennead secret recipients add NAME \
-                        RECIPIENT`";
+            let hint = "remove the line, or give them access: `ennead people add NAME KEY`";
             return Ok(Some((what, hint.to_owned())));
         }
 
@@ -63,8 +62,8 @@ impl Recipients {
         Ok(missing.map(|(name, recipient)| {
             let what = format!("does not name {name}, for whom the vault is encrypted");
             let hint = format!(
-                "write it again: `ennead secret recipients add {name} {recipient}`, or `remove \
-                 {name}`"
+                "write it again: `ennead people add {name} {recipient}`, or `ennead secret \
+                 recipients remove {name}`"
             );
             (what, hint)
         }))
@@ -101,15 +100,7 @@ impl Vault {
         recipient: &str,
         own: &[Identity],
     ) -> Result<(), VaultError> {
-        check_name(name)?;
-        let parsed: Result<Recipient, _> = recipient.trim().parse();
-        let recipient = parsed.map_err(|_| VaultError::Refused {
-            what: format!("{recipient:?} is not a recipient"),
-            hint: "a recipient begins with age1: `ennead secret recipients mine` prints it on \
-                   their machine"
-                .to_owned(),
-        })?;
-        let recipient = recipient.to_string();
+        let recipient = check_recipient(name, recipient)?;
 
         let mut list = self.recipients.clone();
         if list.is_empty() {
@@ -121,7 +112,10 @@ impl Vault {
         }
 
         if list.0.get(name).is_some_and(|key| *key != recipient) {
-            return Err(refused(format!("{name} already exists, with another recipient")));
+            return Err(VaultError::Refused {
+                what: format!("{name} already has access, with another key"),
+                hint: "choose a name that is not in `ennead people list`".to_owned(),
+            });
         }
 
         list.0.retain(|_, key| *key != recipient);
@@ -157,6 +151,20 @@ impl Vault {
         self.recipients.0.remove(&name);
         Ok(())
     }
+}
+
+/// Checks an operator's name and public key, and returns the key as the vault stores it.
+///
+/// # Errors
+/// [`VaultError::Refused`]. It does not quote the key, which may be a private one by mistake.
+pub fn check_recipient(name: &str, recipient: &str) -> Result<String, VaultError> {
+    check_name(name)?;
+    let parsed: Result<Recipient, _> = recipient.trim().parse();
+    let recipient = parsed.map_err(|_| VaultError::Refused {
+        what: format!("the key of {name} is not an age public key"),
+        hint: "it begins with age1: `ennead people key` prints it on their machine".to_owned(),
+    })?;
+    Ok(recipient.to_string())
 }
 
 fn first_name(index: usize) -> String {

@@ -27,8 +27,8 @@ fn names_and_recipients_are_checked_before_anything_changes() {
         ("", good.as_str(), "\"\" cannot be an operator's name"),
         ("a b", &good, "\"a b\" cannot be an operator's name"),
         ("age1x", &good, "\"age1x\" cannot be an operator's name"),
-        ("bob", "ssh-ed25519 AAAA", "\"ssh-ed25519 AAAA\" is not a recipient"),
-        ("bob", "age1qqqq", "\"age1qqqq\" is not a recipient"),
+        ("bob", "ssh-ed25519 AAAA", "the key of bob is not an age public key"),
+        ("bob", "age1qqqq", "the key of bob is not an age public key"),
     ] {
         let error = vault.add_recipient(name, recipient, &own).unwrap_err();
         assert_eq!(error.to_string(), expected);
@@ -43,7 +43,7 @@ fn names_and_recipients_are_unique() {
     let bob = public();
     vault.add_recipient("bob", &bob, &own).unwrap();
     let error = vault.add_recipient("bob", &public(), &own).unwrap_err();
-    assert_eq!(error.to_string(), "bob already exists, with another recipient");
+    assert_eq!(error.to_string(), "bob already has access, with another key");
 
     vault.add_recipient("robert", &format!(" {bob}\n"), &own).unwrap();
     let names: Vec<&str> = vault.recipients().map(|(name, _)| name).collect();

@@ -15,6 +15,7 @@ mod lab {
     mod grants;
     mod image;
     mod limits;
+    mod people;
     mod remembering;
     mod visitors;
 }

@@ -134,7 +134,7 @@ pub(super) fn secrets_elsewhere(
             last.by, last.vault
         ),
         None => format!(
-            "copy {} from where `ennead up` was last run, and have somebody there add you with `ennead secret recipients add`",
+            "copy {} from where `ennead up` was last run, and have somebody there add you with `ennead people add`",
             vault.file_name().unwrap_or_default()
         ),
     };

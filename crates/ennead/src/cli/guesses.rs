@@ -7,9 +7,15 @@ use clap::Parser as _;
 use super::{Cli, split_at_command};
 use crate::error::CommandError;
 
-/// What people who know other tools try, and the command that they want.
-const GUESSES: [(&str, &str); 4] =
-    [("apply", "up"), ("database shell", "psql"), ("destroy", "down"), ("node ssh", "ssh")];
+/// What people who know other tools or earlier versions try, and the command that they want.
+const GUESSES: [(&str, &str); 6] = [
+    ("apply", "up"),
+    ("database shell", "psql"),
+    ("destroy", "down"),
+    ("node ssh", "ssh"),
+    ("secret recipients add", "people add"),
+    ("secret recipients mine", "people key"),
+];
 
 /// The commands that destroy data, and therefore have no `--yes`.
 const NEED_A_NAME: [&str; 8] = [
@@ -31,7 +37,7 @@ pub(crate) fn explain(words: &[String]) -> Option<CommandError> {
 
     for (guess, right) in GUESSES {
         if begins_with(&command, guess) {
-            command.splice(..guess.split(' ').count(), [right.to_owned()]);
+            command.splice(..guess.split(' ').count(), right.split(' ').map(str::to_owned));
             changes.push(format!("`{guess}` is called `{right}`"));
         }
     }

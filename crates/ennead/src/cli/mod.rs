@@ -164,10 +164,10 @@ pub(crate) enum Command {
     /// Show Supabase's keys, test it, or import a project
     #[command(subcommand)]
     Supabase(SupabaseCommand),
-    /// List who has a way in, and remove somebody who leaves
+    /// List who has access, add an operator, or remove somebody who leaves
     #[command(subcommand)]
     People(PeopleCommand),
-    /// Manage secrets and who can read them
+    /// Manage secrets
     #[command(subcommand)]
     Secret(SecretsCommand),
     /// Manage certificates

@@ -1,17 +1,29 @@
-//! The command line of the people who have a way in.
+//! The command line of the people who have access.
 
 use clap::{Args, Subcommand};
 
 /// What to do with the people who have access.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PeopleCommand {
-    /// List who has a way in: the vault, SSH, the VPN and deploy keys
+    /// List who has access: to the vault, by SSH, by VPN or with a deploy key
     List {
         /// Print JSON
         #[arg(long)]
         json: bool,
     },
-    /// Close all of a person's ways in, and change the secrets that they could read
+    /// Add an operator, who can then read all secrets and run every command
+    ///
+    /// Encrypts the vault for their key too, and prints the remaining steps. For access to the
+    /// private networks alone, use `ennead vpn add`.
+    Add {
+        /// Name of the person
+        name: String,
+        /// The public key that `ennead people key` prints on their machine: age1...
+        key: String,
+    },
+    /// Print your public key, with which an operator can add you
+    Key,
+    /// Revoke all of a person's access, and rotate the secrets that they could read
     ///
     /// Shows its plan first, and rolls everything out by itself. If it is interrupted, run it
     /// again.

@@ -50,7 +50,7 @@ pub(crate) enum SecretsCommand {
         #[arg(long, conflicts_with = "name")]
         yes: bool,
     },
-    /// Manage who can read the secrets
+    /// List or remove the keys that open the vault; `people add` adds one
     #[command(subcommand)]
     Recipients(RecipientsCommand),
 }
@@ -63,15 +63,6 @@ pub(crate) enum RecipientsCommand {
         /// Print JSON
         #[arg(long)]
         json: bool,
-    },
-    /// Print your public key, so that somebody can add you
-    Mine,
-    /// Let somebody read the secrets
-    Add {
-        /// Name of the person
-        name: String,
-        /// Their public key from `recipients mine`: age1...
-        recipient: String,
     },
     /// Remove only somebody's key; `people remove` also changes the secrets that they know
     Remove {

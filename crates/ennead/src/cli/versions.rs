@@ -58,11 +58,12 @@ impl Command {
             Self::Supabase(SupabaseCommand::Keys) => Upgrade,
             Self::Cert(CertsCommand::List { .. }) => Any,
             Self::Cert(CertsCommand::Rotate(_)) => Same,
-            Self::People(PeopleCommand::List { .. }) => Any,
+            Self::People(PeopleCommand::List { .. } | PeopleCommand::Key) => Any,
             Self::People(PeopleCommand::Remove { .. }) => Same,
             Self::Volume(VolumeCommand::List { .. }) => Any,
             Self::Volume(VolumeCommand::Move(_)) => Emergency,
             // These change only a file; `up` does the rest.
+            Self::People(PeopleCommand::Add { .. }) => Any,
             Self::Vpn(VpnCommand::Add(_) | VpnCommand::Remove { .. } | VpnCommand::Rotate) => Any,
             Self::Vpn(VpnCommand::List { .. } | VpnCommand::Kubeconfig) => Any,
         }

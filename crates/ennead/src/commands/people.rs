@@ -1,12 +1,14 @@
-//! `ennead people`: lists who has a way in, and removes somebody.
+//! `ennead people`: lists who has access, adds an operator, and removes somebody.
 
 use std::collections::BTreeSet;
 
-use ennead_platform::Global;
+use ennead_components::vpn;
+use ennead_model::PersonName;
 use ennead_platform::progress::tell_while;
-use ennead_platform::session::{OperatorVault, Session};
+use ennead_platform::session::{OperatorVault, Session, vault_error};
+use ennead_platform::{Global, paths};
 use ennead_terminal::units::minute;
-use ennead_vault::{Lockout, Reach};
+use ennead_vault::{Lockout, Reach, VaultFiles, check_recipient};
 use serde::Serialize;
 
 use crate::cli::people::RemoveArgs;
@@ -45,11 +47,72 @@ pub(crate) async fn list(global: &Global, json: bool) -> Result<Exit, CommandErr
         let name = format!("{}{you}", way.name);
         vec![name.into(), way.door.describe().into(), expires.into(), added_by.into()]
     };
-    ui::table(&["NAME", "OPENS", "EXPIRES", "ADDED BY"], found.ways.iter().map(row).collect());
+    ui::table(&["NAME", "ACCESS", "EXPIRES", "ADDED BY"], found.ways.iter().map(row).collect());
 
     found.gaps.into_iter().chain(unfinished.map(Lockout::reminder)).for_each(|it| warn(&it));
     ui::say("The members and tokens of the Hetzner project have all rights too.");
     Ok(Exit::Done)
+}
+
+/// Prints the operator's public keys, and creates one if there is none. Needs no spec.
+pub(crate) fn print_key(global: &Global) -> Result<Exit, CommandError> {
+    let files = VaultFiles::beside(&global.spec, &paths::config_home());
+    for key in files.own_recipients().map_err(|error| vault_error(&error))? {
+        ui::line(key);
+    }
+    Ok(Exit::Done)
+}
+
+pub(crate) async fn add(global: &Global, name: &str, key: &str) -> Result<Exit, CommandError> {
+    let key = check_recipient(name, key).map_err(|error| vault_error(&error))?;
+    // It does not save the vault, which is refused while the list beside it differs. This command
+    // repairs that list.
+    let session = Session::open(global).await?;
+    session.find_nodes().await?;
+
+    let mut vault = OperatorVault::of(global, session.spec());
+    let own = vault.files().own_recipients().map_err(|error| vault_error(&error))?;
+    let is_known = session.vault().recipients().any(|known| known == (name, key.as_str()));
+    let adding = async {
+        if !vault.exists()? {
+            vault.open(false)?;
+        }
+        vault.files().add_recipient(name, &key).map_err(|error| vault_error(&error))
+    };
+    if is_known {
+        adding.await?;
+        ui::line(format!("{name} is an operator already."));
+    } else {
+        session.audited(&format!("people add {name}"), 1, adding).await?;
+        ui::line(format!("{name} is an operator now, and can read all secrets."));
+    }
+
+    ui::line(format!("- {}", advice::share(global, &session)));
+    if !own.contains(&key) {
+        print_next_steps(&session, name);
+    }
+    Ok(Exit::Done)
+}
+
+/// Prints what a new operator needs besides the vault.
+fn print_next_steps(session: &Session, name: &str) {
+    let spec = session.spec();
+    if !session.is_lab() {
+        ui::line(format!("- Create an API token for {name} in the Hetzner Console."));
+    }
+    if !spec.options.firewall.ssh_from.is_empty() {
+        ui::line(
+            "- Add their address to `ssh_from` in [components.firewall], and run `ennead up`.",
+        );
+    }
+    if !vpn::gateways(&spec.fleet).is_empty() {
+        let profile = if name.parse::<PersonName>().is_ok() { name } else { "NAME" };
+        ui::line(format!("- For the VPN, run `ennead vpn add {profile}` and `ennead up`."));
+    }
+    ui::line(format!(
+        "- `ennead ssh` needs no SSH key. For other SSH clients, add their public key with the \
+         comment {name} to `ssh_public_keys` in [operator], and run `ennead up`."
+    ));
 }
 
 pub(crate) async fn remove(
@@ -175,7 +238,7 @@ fn refuse(ways: &[Way], names: &BTreeSet<String>) -> Result<(), CommandError> {
             .hint("another operator has to run this, because you would see the new secrets"));
     }
     Err(CommandError::usage(format!("{} is you, and the last operator", you.name))
-        .hint("add your successor with `ennead secret recipients add`, and let them run this"))
+        .hint("add your successor with `ennead people add`, and let them run this"))
 }
 
 async fn collect(global: &Global, session: &Session) -> Result<Ways, CommandError> {

@@ -1,4 +1,4 @@
-//! Everyone who has a way into the platform, for `people` and `audit report`.
+//! Everyone who has access to the platform, for `people` and `audit report`.
 
 pub(crate) mod vpn_file;
 

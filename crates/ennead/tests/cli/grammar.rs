@@ -14,6 +14,8 @@ fn refused(line: &str) -> Answer {
 fn a_guessed_command_fails_with_the_whole_right_command_line() {
     for (old, new) in [
         ("destroy", "down"),
+        ("secret recipients add anna age1x", "people add anna age1x"),
+        ("secret recipients mine", "people key"),
         ("destroy --yes", "down --confirm NAME"),
         ("-v node ssh db-1 -- ls --yes *", "-v ssh db-1 -- ls --yes '*'"),
     ] {

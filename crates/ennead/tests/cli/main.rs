@@ -10,5 +10,6 @@ mod general;
 mod grammar;
 mod import;
 mod monitoring;
+mod people;
 mod trust;
 mod vpn;

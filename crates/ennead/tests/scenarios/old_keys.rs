@@ -44,11 +44,6 @@ fn files(lab: &TestLab, directory: &str) -> VaultFiles {
     VaultFiles::beside(&dir.join(directory).join("ennead.toml"), &dir.join(HERS).join(".config"))
 }
 
-/// Creates her identity, and returns its public key.
-pub(super) fn recipient(lab: &TestLab) -> String {
-    files(lab, HERS).own_recipients().unwrap().remove(0)
-}
-
 fn vault(lab: &TestLab, directory: &str) -> Vault {
     files(lab, directory).load().unwrap()
 }

@@ -85,8 +85,10 @@ fn copy_files(lab: &TestLab, to: &str) {
 fn admit(lab: &TestLab) {
     require_packages(&["wireguard-tools"]);
     let place = &lab.place;
-    let recipient = old_keys::recipient(lab);
-    place.ennead(&["secret", "recipients", "add", "anna", &recipient]).expect_code(0);
+    std::fs::create_dir_all(place.path().join(HERS)).unwrap();
+    let key = as_anna(lab, &["people", "key"]);
+    let added = place.ennead(&["people", "add", "anna", &key]).expect_code(0);
+    assert!(added.out.contains("`ennead vpn add anna`"), "{added:?}");
 
     let keygen = ["-q", "-t", "ed25519", "-N", "", "-C", "anna@laptop", "-f", "anna/own.key"];
     assert!(place.program("ssh-keygen", &keygen).status().unwrap().success());

@@ -1,4 +1,4 @@
-//! `ennead secret recipients`: manages who can read the secrets.
+//! `ennead secret recipients`: lists and removes the keys that open the vault.
 
 use ennead_platform::session::{OperatorVault, vault_error};
 use ennead_vault::Vault;
@@ -17,7 +17,7 @@ struct Listed {
     mine: bool,
 }
 
-/// Lists, adds or removes recipients.
+/// Lists or removes recipients.
 pub(super) fn run(
     vault: &mut OperatorVault,
     command: &RecipientsCommand,
@@ -25,44 +25,20 @@ pub(super) fn run(
     match command {
         RecipientsCommand::List { json } => {
             let opened = vault.open(false)?;
-            let own = own_recipients(vault)?;
+            let own = vault.files().own_recipients().map_err(|error| vault_error(&error))?;
             list(&opened, &own, *json);
         }
-        RecipientsCommand::Mine => own_recipients(vault)?.iter().for_each(ui::line),
-        RecipientsCommand::Add { name, recipient } => {
-            create_if_missing(vault)?;
-            vault.files().add_recipient(name, recipient).map_err(|error| vault_error(&error))?;
-            ui::say(format!("{name} can open the secrets; {}", share_both(vault)));
-        }
         RecipientsCommand::Remove { who, own } => {
-            create_if_missing(vault)?;
-            vault.files().remove_recipient(who, *own).map_err(|error| vault_error(&error))?;
-            ui::say(format!("{who} can no longer open the secrets; {}", share_both(vault)));
+            let files = vault.files();
+            files.remove_recipient(who, *own).map_err(|error| vault_error(&error))?;
+            let (path, list) = (files.vault_path(), files.recipients_path());
+            ui::say(format!("{who} can no longer open the secrets; share {path} and {list}."));
             ui::say(
                 "They can still read old copies: `ennead secret rotate --all` changes what is in them.",
             );
         }
     }
     Ok(())
-}
-
-/// Creates the vault if it does not exist. Does not add missing secrets to an existing one: it
-/// cannot be saved while its recipients differ from the list next to it, and these commands fix
-/// that difference.
-fn create_if_missing(vault: &mut OperatorVault) -> Result<(), CommandError> {
-    if !vault.files().exists().map_err(|error| vault_error(&error))? {
-        vault.open(false)?;
-    }
-    Ok(())
-}
-
-fn own_recipients(vault: &mut OperatorVault) -> Result<Vec<String>, CommandError> {
-    vault.files().own_recipients().map_err(|error| vault_error(&error))
-}
-
-fn share_both(vault: &mut OperatorVault) -> String {
-    let files = vault.files();
-    format!("share {} and {}.", files.vault_path(), files.recipients_path())
 }
 
 fn list(vault: &Vault, own: &[String], json: bool) {
