@@ -17,10 +17,10 @@ pub(crate) struct DeployArgs {
     /// Remove applications that still run but are no longer in the spec
     #[arg(long)]
     pub(crate) prune: bool,
-    /// Run migrations even if the databases have had them
+    /// Run migrations even if they have already run
     #[arg(long)]
     pub(crate) migrate: bool,
-    /// Do not test whether the applications' keys open the bucket with the backups
+    /// Do not test whether the applications' keys can access the backup bucket
     #[arg(long)]
     pub(crate) allow_open_backups: bool,
     /// Show the plan without changing anything

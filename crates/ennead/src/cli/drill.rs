@@ -30,7 +30,7 @@ pub(crate) enum DrillCommand {
     ProcessKill(ProcessKillArgs),
     /// Freeze the primary's server until a replica takes over; lab only
     Freeze(RunOptions),
-    /// Let the primary's host die, so that no power-off is confirmed; lab only
+    /// Simulate a dead host under the primary, so that no power-off is confirmed; lab only
     DeadHost(RunOptions),
     /// Move the primary to a replica, as for maintenance
     Switchover(RunOptions),
@@ -76,7 +76,7 @@ pub(crate) enum DrillCommand {
         #[command(flatten)]
         limit: LimitOption,
     },
-    /// Leave a server half dead until users are served again; lab only
+    /// Cause partial failures, such as packet loss or a stalled disk; lab only
     GrayFailure(GrayArgs),
     /// Deploy, roll back and drain every worker while users send requests
     DeployUnderLoad {
@@ -90,9 +90,9 @@ pub(crate) enum DrillCommand {
         #[arg(long, value_parser = AppName::from_str)]
         app: Option<AppName>,
     },
-    /// Send requests at a fixed rate, and show what each part spends on one
+    /// Send requests at a fixed rate, and show each component's CPU time per request
     Load(LoadArgs),
-    /// Cause faults and run operations at random, some before the last has healed
+    /// Run random faults and operations, some of them overlapping
     Soak(SoakArgs),
     /// Test a Hetzner project: buy a temporary platform, test it, delete it, and write a report
     ///
@@ -122,7 +122,7 @@ pub(crate) struct GrayArgs {
     /// Faults to cause, one after the other; default: all
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(Gray::ALL.map(Gray::name)).try_map(|it| gray(&it)))]
     pub(crate) fault: Vec<Gray>,
-    /// Node that has the faults; default: the one where each hurts most
+    /// Node that gets the faults; default: the one where each has the most impact
     #[arg(long, value_parser = NodeName::from_str)]
     pub(crate) node: Option<NodeName>,
     /// Application that receives the requests; default: the first with a route
@@ -142,7 +142,7 @@ pub(crate) struct SoakArgs {
     /// How long to run, such as 20m or 2h
     #[arg(long = "for", value_name = "TIME", default_value = "20m", value_parser = soak_duration)]
     pub(crate) duration: Duration,
-    /// Number that decides the steps, to repeat a run; default: a random one
+    /// Random seed, to repeat a run; default: a new one
     #[arg(long)]
     pub(crate) seed: Option<u64>,
     /// Application that receives the requests and is deployed; default: the first with a route

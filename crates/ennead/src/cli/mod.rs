@@ -145,7 +145,7 @@ pub(crate) enum Command {
     Console(ConsoleArgs),
     /// Build applications and run them on the platform
     Deploy(DeployArgs),
-    /// List, roll back, scale and enter applications
+    /// List, roll back, restart and scale applications, or run commands in them
     #[command(subcommand)]
     App(AppCommand),
     /// Search the logs of all nodes and applications
@@ -287,7 +287,7 @@ pub(crate) struct UpArgs {
     /// Allow secrets or a spec that are older than those on the platform
     #[arg(long)]
     pub(crate) allow_older: bool,
-    /// Do not test whether the applications' keys open the bucket with the backups
+    /// Do not test whether the applications' keys can access the backup bucket
     #[arg(long)]
     pub(crate) allow_open_backups: bool,
     /// Wait for another running `up` or `down` instead of failing

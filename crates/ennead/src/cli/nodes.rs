@@ -12,7 +12,7 @@ use super::SurvivorArgs;
 pub(crate) enum NodeCommand {
     /// Install Debian's updates, one node at a time, and reboot where needed
     Update(UpdateArgs),
-    /// Take a node out of use, or put it back
+    /// Drain a node for maintenance, or return it to service
     Maintenance(MaintenanceArgs),
     /// Drain a node and reinstall its server, which erases the server's own disk
     Replace(ReplaceArgs),
@@ -57,7 +57,7 @@ pub(crate) struct MaintenanceArgs {
     /// The node
     #[arg(value_parser = NodeName::from_str)]
     pub(crate) node: NodeName,
-    /// Put it back into use
+    /// End the maintenance, and return the node to service
     #[arg(long)]
     pub(crate) end: bool,
     /// Show the plan without changing anything

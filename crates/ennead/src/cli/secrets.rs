@@ -40,7 +40,7 @@ pub(crate) enum SecretsCommand {
         /// Name of the secret
         #[arg(required_unless_present = "all")]
         name: Option<String>,
-        /// After a leak: change all secrets of the platform, roll them out, and name what is left
+        /// After a leak: rotate all secrets, roll them out, and list the remaining manual steps
         #[arg(long, conflicts_with = "name")]
         all: bool,
         /// With --all: show the plan without changing anything
