@@ -96,7 +96,7 @@ fn a_real_cloud_gets_no_image_with_a_stand_in_in_any_stage() {
     let app = "[apps.staged]\nsource = \"app\"\n";
     let place =
         Place::new("stages", &[include_str!("../../../../examples/compact.toml"), app].concat());
-    shell(&place, &format!("{MAKE} {STAND_IN}")).expect_code(0);
+    shell(&place, &format!("{MAKE} {STAND_IN}")).succeeds();
     let build = ["--endpoint", "https://cloud.invalid/v1", "deploy", "--build-only", "staged"];
 
     let stages = "FROM only-a-test:1 AS first\nFROM scratch\nCOPY --from=first /file /\n";
@@ -106,9 +106,9 @@ fn a_real_cloud_gets_no_image_with_a_stand_in_in_any_stage() {
     let without = place.ennead(&build);
     shell(&place, &format!("buildah rmi localhost/crm/staged; buildah rmi {STAND_IN}"));
 
-    for_lab.expect_code(0);
+    for_lab.succeeds();
     for_cloud.expect_error("staged: its image comes from a stand-in for only-a-test:1");
-    without.expect_code(0);
+    without.succeeds();
 }
 
 #[test]
