@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::machine::machine;
 
-const PAGE: &str = "docs/reference/measurements-app.md";
+const PAGE: &str = "docs/reference/measurements-load.md";
 const DIR: &str = "target/bench-app";
 /// Requests a minute: the plan's rate, and steps around it.
 const RATES: [u32; 5] = [50_000, 100_000, 150_000, 200_000, 300_000];
