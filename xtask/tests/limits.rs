@@ -10,7 +10,7 @@ use std::process::Command;
 const WITHOUT_LIMITS: [(&str, &str); 6] = [
     (
         "It is PostgreSQL, or restores it: no limit may kill it.",
-        "postgres/drop-in.conf backup/restore.rs",
+        "postgres/drop-in.conf backup/restore/cluster.rs",
     ),
     (
         "It serves all applications, so a kill would harm all. Its settings bound its connections \
@@ -21,7 +21,7 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
     ),
     (
         "It passes files or lines on, for all applications, in pieces of a fixed size.",
-        "backup/drop-in.conf backup/ennead-backup@.service backup/repository.rs
+        "backup/drop-in.conf backup/ennead-backup@.service backup/repository/on_demand.rs
          journal/containers.service journal/sender.service
          registry/drop-in.conf registry/ennead-registry.service",
     ),

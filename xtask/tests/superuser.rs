@@ -7,8 +7,8 @@ use std::process::Command;
 /// The files below `crates/` that may name the `psql` binary, and why that is safe.
 const MAY_START_PSQL: [(&str, &str); 12] = [
     ("ennead-components/src/postgres/client.rs", "fixed SQL, a stand-in, or `psql --superuser`"),
-    ("ennead-components/src/backup/scratch.rs", "fixed SQL"),
-    ("ennead-components/src/backup/copy.rs", "`psql --copy`, in the sandbox"),
+    ("ennead-components/src/backup/restore/scratch_database.rs", "fixed SQL"),
+    ("ennead-components/src/backup/restore/copy.rs", "`psql --copy`, in the sandbox"),
     ("ennead-components/src/postgres/apply.rs", "tries the login of `app`"),
     ("ennead-components/src/postgres/plan.rs", "installs a faster wrapper"),
     ("ennead-components/src/postgres/templates/end-readers", "fixed SQL"),

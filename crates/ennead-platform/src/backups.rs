@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use ennead_components::backup::archive::Gap;
-use ennead_components::backup::keep::kept_states;
-use ennead_components::backup::prove::{Proof, last_proof};
-use ennead_components::backup::repository::{self, Backup, Contents};
+use ennead_components::backup::repository::contents::{self, Backup, Contents};
+use ennead_components::backup::repository::protected_snapshots::kept_states;
+use ennead_components::backup::repository::{on_demand, run_backup};
+use ennead_components::backup::restore::restore_test::{Proof, last_proof};
+use ennead_components::backup::wal::archive::Gap;
 use ennead_components::backup::{self, Repository, Store};
 use ennead_executor::nodes::NodePool;
 use ennead_host::ssh::SshHost;
@@ -96,16 +97,16 @@ async fn back_up_to(session: &Session, to: &Repository<'_>, full: bool) -> Resul
     if to.store == Store::S3 {
         // The node's own ennead binary makes this backup, so update that first if it is older.
         session.pool().reach(node, ANSWER_MAX).await.map_err(|error| chain(&error))?;
-        let made = repository::back_up_to_bucket(&host, stanza, full);
+        let made = on_demand::back_up_to_bucket(&host, stanza, full);
         return tell_while("making the backup", made).await.map_err(|error| chain(&error));
     }
 
-    let silent = repository::leave_out_silent(&host, to.store).await;
+    let silent = run_backup::leave_out_silent(&host, to.store).await;
     let silent = silent.map_err(|error| chain(&error))?;
     if !silent.is_empty() {
         say_with_time(&format!("continuing without {}: no answer", silent.join(", ")));
     }
-    let made = repository::back_up(&host, stanza, full);
+    let made = on_demand::back_up(&host, stanza, full);
     tell_while("making the backup", made).await.map_err(|error| chain(&error))
 }
 
@@ -136,7 +137,7 @@ pub async fn look<'a>(session: &Session, repositories: &[Repository<'a>]) -> Vec
     let stanza = &session.spec().platform;
     let all = join_all(repositories.iter().map(|it @ Repository { store, .. }| async move {
         let (_, host) = maker(session.pool(), it).await?;
-        let contents = repository::contents(&host, stanza, *store).await;
+        let contents = contents::contents(&host, stanza, *store).await;
         let contents = contents.map_err(|error| chain(&error))?;
         if *store == Store::S3 {
             return Ok((contents, None, None));

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ennead_components::backup::copy::Copy;
+use ennead_components::backup::restore::copy::Copy;
 use ennead_components::kubernetes::apps::{login_role, migration_role};
 use ennead_components::postgres::{Late, collation};
 use ennead_components::{postgres, supabase};

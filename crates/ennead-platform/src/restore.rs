@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::backup::repository::Target;
-use ennead_components::backup::restore::{Restore, goal, in_use, report};
+use ennead_components::backup::restore::cluster::{Restore, goal, in_use, report};
+use ennead_components::backup::wal::archive::Target;
 use ennead_components::kubernetes::apps::database_secret;
 use ennead_database::superuser::{OldPassword, Request};
 use ennead_model::{Plan, Step};

@@ -1,8 +1,7 @@
 //! Finds the point in the backups to which a restore returns.
 
-use ennead_components::backup::archive::Timelines;
-use ennead_components::backup::repository::Target;
-use ennead_components::backup::restore::archive_last_changes;
+use ennead_components::backup::restore::cluster::archive_last_changes;
+use ennead_components::backup::wal::archive::{Target, Timelines};
 use ennead_model::components;
 use ennead_terminal::error::{CommandError, chain};
 use ennead_terminal::ui;

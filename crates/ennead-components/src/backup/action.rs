@@ -4,12 +4,12 @@ use ennead_model::{ComponentName, Risk};
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
-use super::keep::Keep;
-use super::prove::Prove;
-use super::rescue::Rescue;
-use super::restore::Restore;
-use super::store::Store;
-use super::watch::Watch;
+use super::repository::disk_or_bucket::Store;
+use super::repository::protected_snapshots::Keep;
+use super::restore::cluster::Restore;
+use super::restore::restore_test::Prove;
+use super::wal::archive_lag::Watch;
+use super::wal::former_primary::Rescue;
 use crate::{COPY_DEADLINE_S, ComponentAction};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

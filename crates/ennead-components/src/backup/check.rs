@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use ennead_model::{Bucket, Finding, components};
 
+use super::NAME;
 use super::plan::volumes;
-use super::{NAME, room};
+use super::restore::test_nodes;
 use crate::Context;
 use crate::wal_archive::repository_nodes;
 
@@ -56,7 +57,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         );
     }
 
-    findings.extend(room::check(context));
+    findings.extend(test_nodes::check(context));
     findings
 }
 

@@ -2,46 +2,26 @@
 
 mod action;
 mod apply;
-pub mod archive;
 mod check;
-mod copies;
-pub mod copy;
-mod dropped;
-pub mod generations;
-mod inspect;
-pub mod keep;
-mod lease;
-mod make;
 mod observe;
-mod pace;
-pub mod partial;
-pub mod partial_order;
-mod passphrases;
-mod place;
+mod pgbackrest;
 mod plan;
-pub mod prove;
 pub mod repository;
-mod rescue;
 pub mod restore;
-mod room;
-mod schedule;
-mod scratch;
-mod selection;
-pub mod space;
 mod spec;
-mod store;
-mod watch;
+pub mod wal;
 
 pub use action::Action;
 pub use observe::Status;
-pub use passphrases::{PASSPHRASE, Passphrase};
-pub use place::{Repository, repositories};
-pub use room::{copy_nodes, scratch_volumes};
+pub use repository::disk_or_bucket::Store;
+pub use repository::passphrases::{PASSPHRASE, Passphrase};
+pub use repository::placement::{Repository, repositories};
+pub use restore::test_nodes::{copy_nodes, scratch_volumes};
 pub use spec::Options;
-pub use store::Store;
 
 use ennead_model::{ComponentName, components};
 
+use self::repository::placement::place_beside_databases;
 use crate::Component;
 use crate::component::ComponentError;
 use crate::status::{observed, warnings};
@@ -57,7 +37,7 @@ fn failure(what: String) -> ComponentError {
 pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::POSTGRES],
     check: check::check,
-    place: |options, nodes| place::place_beside_databases(&options.backup, nodes),
+    place: |options, nodes| place_beside_databases(&options.backup, nodes),
     holds_data: true,
     observe: |host| observed(observe::observe(host)),
     warnings: warnings::<Status>,

@@ -9,12 +9,14 @@ use ennead_model::Role;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::plan::SPOOL_DIRECTORY;
-use super::prove::{Outcome, doubt, last_proof};
-use super::repository::all_backups;
-use super::schedule::{FULL_TIMER_PATH, S3_END_PATH};
-use super::store::Store;
-use super::{partial, restore, space, watch};
+use super::pgbackrest::SPOOL_DIRECTORY;
+use super::repository::contents::all_backups;
+use super::repository::disk_or_bucket::Store;
+use super::repository::run_backup::S3_END_PATH;
+use super::repository::schedule::FULL_TIMER_PATH;
+use super::restore::restore_test::{Outcome, doubt, last_proof};
+use super::restore::{cluster, partial, scratch_space};
+use super::wal::archive_lag;
 use crate::component::ComponentError;
 use crate::status::{InstanceStatus, Metrics};
 
@@ -70,17 +72,17 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
     let mut status = Status {
         is_repository,
         newest_backup: backups.iter().map(|backup| backup.finished).max(),
-        missing_since: watch::missing_since(host).await?,
+        missing_since: archive_lag::missing_since(host).await?,
         partial_restore: partial::observe(host).await,
         ..Status::default()
     };
 
-    match restore::report(host).await? {
+    match cluster::report(host).await? {
         Some(report) if report.old.is_some() => status.restored_to = Some(report.to),
         report => status.restoring_to = report.map(|it| it.to),
     }
 
-    if is_repository || host.facts(space::SETTINGS_PATH.into()).await?.is_some() {
+    if is_repository || host.facts(scratch_space::SETTINGS_PATH.into()).await?.is_some() {
         match last_proof(host).await {
             Ok(proof) => {
                 status.unproved = doubt(proof.as_ref(), &backups, now());
@@ -149,7 +151,7 @@ impl InstanceStatus for Status {
             }
         }
         for (name, since) in &self.missing_since {
-            if now().duration_since(*since) > watch::LATE {
+            if now().duration_since(*since) > archive_lag::LATE {
                 warnings.push(format!(
                     "a restore would lose commits: they are missing in the repository {name} since \
                      {since:.0}; is it down, or is a setting overridden? `ennead ssh {node} -- \

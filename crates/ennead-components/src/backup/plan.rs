@@ -5,15 +5,17 @@ use ennead_database::superuser::DROP_QUEUE;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
 
 use super::action::Action;
-use super::copies::{add_copies, remove_copies};
-use super::generations::PASSPHRASES_PATH;
 use super::observe::{DUTIES_PATH, Duties};
-use super::pace::{Processes, sources};
-use super::place::{REPOSITORY_DIRECTORY, Repository, repositories};
-use super::room::copy_nodes;
-use super::schedule::{add_keeping, add_schedule, bucket_timers, hour};
-use super::store::Store;
-use super::{NAME, Options, PASSPHRASE, rescue, watch};
+use super::pgbackrest::{COPY_CONFIG_PATH, SPOOL_DIRECTORY};
+use super::repository::disk_or_bucket::Store;
+use super::repository::generations::PASSPHRASES_PATH;
+use super::repository::placement::{REPOSITORY_DIRECTORY, Repository, repositories};
+use super::repository::schedule::{add_keeping, add_schedule, bucket_timers, hour};
+use super::repository::throttle::{Processes, sources};
+use super::restore::test_nodes::copy_nodes;
+use super::restore::units::{add_copies, remove_copies};
+use super::wal::{archive_lag, former_primary};
+use super::{NAME, Options, PASSPHRASE};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, WalLimits, data_directory};
@@ -23,7 +25,6 @@ use crate::{ComponentAction as _, Context, Declaration, SecretRequest, Usage, bu
 
 const DIRECTORY: &str = "/etc/pgbackrest";
 const CONFIG_PATH: &str = "/etc/pgbackrest/pgbackrest.conf";
-pub(super) const COPY_CONFIG_PATH: &str = "/etc/pgbackrest/copy.conf";
 const TLS_DIRECTORY: &str = "/etc/pgbackrest/tls";
 /// What the server on a database node sees of pgBackRest's settings.
 const SERVER_DIRECTORY: &str = "/etc/pgbackrest/server";
@@ -33,7 +34,6 @@ const SERVER: &str = "pgbackrest.service";
 const VOLUME: &str = "ennead-backup-volume.service";
 const VOLUME_PATH: &str = "/etc/systemd/system/ennead-backup-volume.service";
 const PORT: u16 = 8432;
-pub(super) const SPOOL_DIRECTORY: &str = "/var/spool/pgbackrest";
 const HEALTH_DEADLINE_S: u32 = 30;
 
 /// The certificate of every server. Backup nodes also use it as clients of database nodes.
@@ -279,9 +279,9 @@ fn add_database(
     };
     let push =
         render(&ArchivePush { repos: repositories, stanza, spool: SPOOL_DIRECTORY, queue_gib });
-    watch::add(stanza, repositories, declaration);
+    archive_lag::add(stanza, repositories, declaration);
     let data = data_directory(context.options.postgres.version);
-    rescue::add(stanza, data, repositories, declaration);
+    former_primary::add(stanza, data, repositories, declaration);
 
     declaration.directories.extend([
         directory(SPOOL_DIRECTORY, USER, USER, 0o750),

@@ -5,7 +5,9 @@
 //! without a step on the node.
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::backup::space::{DIRS, OWN_DISK, SETTINGS_PATH, ScratchVolume, Settings};
+use ennead_components::backup::restore::scratch_space::{
+    DIRS, OWN_DISK, SETTINGS_PATH, ScratchVolume, Settings,
+};
 use ennead_host::{Command, Host, files};
 use rustix::io::Errno;
 

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ennead_components::backup::partial::Failure;
-use ennead_components::backup::partial_order::{Channel, Offer};
+use ennead_components::backup::restore::partial::Failure;
+use ennead_components::backup::restore::partial_order::{Channel, Offer};
 use nix::unistd::User;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};

@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use ennead_components::backup::partial::{self, Cause, Failure};
-use ennead_components::backup::partial_order::LoadOrder;
+use ennead_components::backup::restore::partial::{self, Cause, Failure};
+use ennead_components::backup::restore::partial_order::LoadOrder;
 use ennead_components::postgres::{self, SOCKET_DIRECTORY, data_directory};
 use ennead_database::{Disk, Identifier, Text};
 use ennead_host::clock::pause_for;

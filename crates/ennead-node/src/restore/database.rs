@@ -3,8 +3,8 @@
 //! It is loaded under another name and compared with the copy. Only then does it get its name, and
 //! from then on, a request to stop is ignored.
 
-use ennead_components::backup::partial::{ALL_OR_NOTHING, Cause, Done, End, Failure};
-use ennead_components::backup::partial_order::Names;
+use ennead_components::backup::restore::partial::{ALL_OR_NOTHING, Cause, Done, End, Failure};
+use ennead_components::backup::restore::partial_order::Names;
 use ennead_components::postgres;
 use ennead_database::superuser::{Blueprint, Request, Swap, Unvetted};
 use ennead_database::{Identifier, Text};

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use ennead_components::backup::partial::{Cause, End, Failure, MARK, Ticket};
-use ennead_components::backup::partial_order::{LoadOrder, Object, Offer};
+use ennead_components::backup::restore::partial::{Cause, End, Failure, MARK, Ticket};
+use ennead_components::backup::restore::partial_order::{LoadOrder, Object, Offer};
 use ennead_components::postgres;
 use ennead_database::Identifier;
 use ennead_host::Host as _;

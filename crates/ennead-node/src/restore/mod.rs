@@ -22,8 +22,8 @@ use std::cell::RefCell;
 use std::fmt::Display;
 use std::time::Duration;
 
-use ennead_components::backup::partial::{Cause, End, Failure, Part, Report, Ticket};
-use ennead_components::backup::partial_order::Order;
+use ennead_components::backup::restore::partial::{Cause, End, Failure, Part, Report, Ticket};
+use ennead_components::backup::restore::partial_order::Order;
 use ennead_components::postgres;
 use ennead_database::superuser::{Request, TypedRequest};
 use ennead_database::{Identifier, Text};

@@ -1,8 +1,8 @@
 //! Finds in the copy what the operator wants, and the role that may read it.
 
-use ennead_components::backup::copy::{Copy, Table};
-use ennead_components::backup::partial::{Cause, Failure};
-use ennead_components::backup::partial_order::{Object, Offer, Wanted};
+use ennead_components::backup::restore::copy::{Copy, Table};
+use ennead_components::backup::restore::partial::{Cause, Failure};
+use ennead_components::backup::restore::partial_order::{Object, Offer, Wanted};
 use ennead_database::Identifier;
 use ennead_database::superuser::{Request, TypedRequest};
 use ennead_model::DatabaseName;

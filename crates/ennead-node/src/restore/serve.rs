@@ -6,9 +6,9 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use ennead_components::backup::copy::Copy;
-use ennead_components::backup::partial::{self, Cause, Done, Failure};
-use ennead_components::backup::partial_order::{Channel, CopyOrder, Make, Offer, Wanted};
+use ennead_components::backup::restore::copy::Copy;
+use ennead_components::backup::restore::partial::{self, Cause, Done, Failure};
+use ennead_components::backup::restore::partial_order::{Channel, CopyOrder, Make, Offer, Wanted};
 use ennead_host::clock::{pause_for, while_it_advances};
 use ennead_host::with_causes;
 use ennead_transfer::restore::APPLICATION;

@@ -1,7 +1,7 @@
 //! Restores the rows of one table in one transaction, and leaves everything else as it is.
 
-use ennead_components::backup::copy::Table;
-use ennead_components::backup::partial::{ALL_OR_NOTHING, Cause, Done, End, Failure};
+use ennead_components::backup::restore::copy::Table;
+use ennead_components::backup::restore::partial::{ALL_OR_NOTHING, Cause, Done, End, Failure};
 use ennead_database::superuser::Request;
 use ennead_database::{Identifier, Text};
 use ennead_transfer::restore::load::{Loaded, Problem, Step, Task};

@@ -2,11 +2,11 @@
 //!
 //! A restored database is built beside the running one and replaces it only when it is complete.
 //! The node reports the progress, so running the same command again continues an interrupted
-//! restore. [`ennead_components::backup::restore`] lists the steps, and what a crash leaves at
-//! each.
+//! restore. [`ennead_components::backup::restore::cluster`] lists the steps, and what a crash
+//! leaves at each.
 
-use ennead_components::backup::repository::Target;
-use ennead_components::backup::restore::{Restore, UNIT, goal};
+use ennead_components::backup::restore::cluster::{Restore, UNIT, goal};
+use ennead_components::backup::wal::archive::Target;
 use ennead_components::backup::{Store, repositories};
 use ennead_components::postgres::{HandOver, Late};
 use ennead_components::{

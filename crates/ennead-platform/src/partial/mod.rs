@@ -8,7 +8,7 @@ mod start;
 
 use std::collections::BTreeSet;
 
-use ennead_components::backup::partial::{MARK, Part, Ticket};
+use ennead_components::backup::restore::partial::{MARK, Part, Ticket};
 use ennead_components::supabase::DATABASE;
 use ennead_model::{App, NodeName, Plan, Risk, Step, components};
 use ennead_terminal::error::CommandError;

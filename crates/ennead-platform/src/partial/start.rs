@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use ennead_components::backup::partial::{self, Cause, Failure, PORT, Part, Ticket};
-use ennead_components::backup::partial_order::{
+use ennead_components::backup::restore::partial::{self, Cause, Failure, PORT, Part, Ticket};
+use ennead_components::backup::restore::partial_order::{
     Channel, CopyOrder, LoadOrder, Make, Object, Order, Wanted,
 };
 use ennead_components::kubernetes::apps::database_secret;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ennead_components::backup::prove::Outcome;
+use ennead_components::backup::restore::restore_test::Outcome;
 use ennead_console::report::Section;
 use ennead_console::view::{Database, Repository, Tone};
 use ennead_host::clock::{self, pause_for};

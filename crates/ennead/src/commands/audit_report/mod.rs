@@ -6,7 +6,7 @@ mod requests;
 use std::collections::BTreeMap;
 
 use ennead_audit::{Ending, Run, Verdict};
-use ennead_components::backup::prove::Outcome;
+use ennead_components::backup::restore::restore_test::Outcome;
 use ennead_components::{InstanceStatus as _, disks};
 use ennead_console::report::{Report, Section};
 use ennead_host::{clock, files};

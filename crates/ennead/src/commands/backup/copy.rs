@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
-use ennead_components::backup::partial::{Cause, End, Failure, Ticket};
-use ennead_components::backup::partial_order::{Make, Wanted};
-use ennead_components::backup::repository::{TRIES, Target};
+use ennead_components::backup::repository::contents::TRIES;
+use ennead_components::backup::restore::partial::{Cause, End, Failure, Ticket};
+use ennead_components::backup::restore::partial_order::{Make, Wanted};
+use ennead_components::backup::wal::archive::Target;
 use ennead_database::Text;
 use ennead_host::clock;
 use ennead_model::NodeName;

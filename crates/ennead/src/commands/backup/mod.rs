@@ -11,9 +11,9 @@ mod volume;
 use std::time::Duration;
 
 use ennead_components::backup::Repository;
-use ennead_components::backup::archive::Gap;
-use ennead_components::backup::prove::{Outcome, Proof, prove_now};
-use ennead_components::backup::repository;
+use ennead_components::backup::repository::contents;
+use ennead_components::backup::restore::restore_test::{Outcome, Proof, prove_now};
+use ennead_components::backup::wal::archive::Gap;
 use ennead_components::volume_backup;
 use ennead_host::clock;
 use ennead_model::NodeName;
@@ -213,7 +213,7 @@ async fn verify(session: &Session, repositories: &[Repository<'_>]) -> Result<Ex
     let stanza = &session.spec().platform;
     let results = join_all(repositories.iter().map(|it| async move {
         let (_, host) = maker(session.pool(), it).await?;
-        repository::verify(&host, stanza, it.store).await.map_err(|error| chain(&error))
+        contents::verify(&host, stanza, it.store).await.map_err(|error| chain(&error))
     }));
 
     let mut damaged = Vec::new();

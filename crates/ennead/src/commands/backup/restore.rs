@@ -1,6 +1,6 @@
 //! `ennead restore`: chooses what to restore, and restores the whole database cluster.
 
-use ennead_components::backup::restore::goal;
+use ennead_components::backup::restore::cluster::goal;
 use ennead_host::clock;
 use ennead_model::components;
 use ennead_planner::plan::restores;

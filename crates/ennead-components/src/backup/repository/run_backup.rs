@@ -6,12 +6,12 @@ use ennead_host::clock::{Stopwatch, now, pause_for};
 use ennead_host::{Command, Host, HostError};
 use jiff::{SignedDuration, Timestamp};
 
-use super::apply::{IO_TIMEOUT, adopting, pgbackrest};
-use super::repository::{backups_in, leave_out_silent};
-use super::schedule::S3_END_PATH;
-use super::scratch::LONG;
-use super::store::Store;
-use super::{failure, generations, lease};
+use super::contents::backups_in;
+use super::disk_or_bucket::Store;
+use super::setup::adopting;
+use super::{bucket_lease, generations};
+use crate::backup::failure;
+use crate::backup::pgbackrest::{IO_TIMEOUT, LONG, pgbackrest};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::stall;
@@ -25,9 +25,16 @@ const REPLICA_BEHIND: [i32; 2] = [58, 82];
 const BEGINNING: Duration = Duration::from_mins(5);
 /// How much earlier the same timer may fire on another node.
 const TIMERS_APART: SignedDuration = SignedDuration::from_secs(5);
+/// A file whose modification time is that of the newest backup in the bucket. This avoids a request
+/// to the S3 service.
+pub(crate) const S3_END_PATH: &str = "/var/lib/pgbackrest/s3-end";
+
+/// Script that writes pgBackRest's settings without the database nodes that do not answer, and
+/// prints their names.
+const LEAVE_OUT: &str = include_str!("../scripts/leave-out.sh");
 
 /// Makes a backup of a `kind` for a timer. Its unit tries again if this fails.
-pub(super) async fn scheduled(
+pub(crate) async fn scheduled(
     host: &dyn Host,
     stanza: &str,
     store: Store,
@@ -54,6 +61,20 @@ pub(super) async fn scheduled(
     .await
 }
 
+/// Removes database nodes that do not answer from pgBackRest's settings for the next backup:
+/// it would wait minutes for each. Returns their names.
+///
+/// # Errors
+/// The node does not answer.
+pub async fn leave_out_silent(
+    host: &dyn Host,
+    store: Store,
+) -> Result<Vec<String>, ComponentError> {
+    let leave_out = ["-c", LEAVE_OUT, "sh", store.config(), store.reachable_config()];
+    let output = host.run_ok(&Command::new("sh").args(leave_out)).await?.stdout_text();
+    Ok(output.lines().map(str::to_owned).collect())
+}
+
 /// A failure is only logged: it is no reason to repeat the backup, and the next one tries again.
 async fn expire_earlier(host: &dyn Host, stanza: &str, store: Store) {
     if let Err(error) = generations::expire(host, stanza, store).await {
@@ -62,7 +83,7 @@ async fn expire_earlier(host: &dyn Host, stanza: &str, store: Store) {
 }
 
 /// Makes a backup into the bucket for an operator, after any that is running.
-pub(super) async fn requested(
+pub(crate) async fn requested(
     host: &dyn Host,
     stanza: &str,
     full: bool,
@@ -86,7 +107,7 @@ async fn in_turn<Work: Future<Output = Result<(), ComponentError>>>(
 ) -> Result<(), ComponentError> {
     let waiting = Stopwatch::start();
     while waiting.elapsed() < LONG {
-        match lease::holding(host, stanza, work()).await? {
+        match bucket_lease::holding(host, stanza, work()).await? {
             None | Some(Err(ComponentError::Host(HostError::Status { status: LOCKED, .. }))) => {}
             Some(result) => return result,
         }
@@ -107,7 +128,7 @@ async fn into_bucket(host: &dyn Host, stanza: &str, kind: &str) -> Result<(), Co
 }
 
 /// Records the time of the newest backup in the bucket, for the metrics.
-pub(super) async fn note_end(host: &dyn Host, time: Timestamp) -> Result<(), ComponentError> {
+pub(crate) async fn note_end(host: &dyn Host, time: Timestamp) -> Result<(), ComponentError> {
     let date = format!("--date=@{}", time.as_second());
     host.run_ok(&Command::new("touch").args([&date, S3_END_PATH]).user(USER)).await?;
     Ok(())
@@ -115,7 +136,7 @@ pub(super) async fn note_end(host: &dyn Host, time: Timestamp) -> Result<(), Com
 
 /// Runs pgBackRest's backup with the settings in a file. Reads from the primary if the replica is
 /// not following it.
-pub(super) async fn run(
+pub(crate) async fn run(
     host: &dyn Host,
     stanza: &str,
     config: &str,
@@ -148,6 +169,6 @@ pub(super) async fn run(
 }
 
 /// Returns whether a backup has failed only because another one is running.
-pub(super) fn is_locked(error: &HostError) -> bool {
+pub(crate) fn is_locked(error: &HostError) -> bool {
     matches!(error, HostError::Status { status: LOCKED, .. })
 }

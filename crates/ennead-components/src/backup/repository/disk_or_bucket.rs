@@ -16,7 +16,7 @@ pub enum Store {
 
 impl Store {
     /// Returns the path of pgBackRest's settings on the node that makes the backups.
-    pub(super) fn config(self) -> &'static str {
+    pub(crate) fn config(self) -> &'static str {
         match self {
             Self::Disk => "/etc/pgbackrest/pgbackrest.conf",
             Self::S3 => "/etc/pgbackrest/s3.conf",
@@ -24,7 +24,7 @@ impl Store {
     }
 
     /// Returns the path of these settings without the database nodes that do not answer.
-    pub(super) fn reachable_config(self) -> &'static str {
+    pub(crate) fn reachable_config(self) -> &'static str {
         match self {
             Self::Disk => "/run/ennead-backup.conf",
             Self::S3 => "/run/ennead-backup-s3.conf",
@@ -32,12 +32,12 @@ impl Store {
     }
 
     /// Returns the pgBackRest option that selects these settings.
-    pub(super) fn option(self) -> String {
+    pub(crate) fn option(self) -> String {
         format!("--config={}", self.config())
     }
 
     /// Returns the prefix of the names of this store's units.
-    pub(super) fn units(self) -> &'static str {
+    pub(crate) fn units(self) -> &'static str {
         match self {
             Self::Disk => "ennead-backup",
             Self::S3 => "ennead-backup-s3",
@@ -45,7 +45,7 @@ impl Store {
     }
 
     /// Returns the file that contains `1` while WAL since the newest backup is missing.
-    pub(super) fn gap_path(self) -> &'static str {
+    pub(crate) fn gap_path(self) -> &'static str {
         match self {
             Self::Disk => "/run/ennead-backup-gap",
             Self::S3 => "/run/ennead-backup-s3-gap",
@@ -53,7 +53,7 @@ impl Store {
     }
 
     /// Returns the unit that makes a backup: a `full` or a `diff` one.
-    pub(super) fn service(self, kind: &str) -> String {
+    pub(crate) fn service(self, kind: &str) -> String {
         format!("{}@{kind}.service", self.units())
     }
 }

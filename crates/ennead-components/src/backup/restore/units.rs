@@ -3,11 +3,12 @@
 use askama::Template;
 use ennead_model::{Node, NodeAction, OnChange};
 
-use super::prove::{self, Prove};
-use super::schedule::Timer;
-use super::scratch::{ACCOUNT, HOME};
-use super::{copy, room, space};
+use super::restore_test::{self, Prove};
+use super::scratch_database::{ACCOUNT, HOME};
+use super::scratch_space::{self, COPY_DIR, TEST_DIR};
+use super::{copy, test_nodes};
 use crate::action::{directory, file, run_unless, unit, unit_off};
+use crate::backup::repository::schedule::Timer;
 use crate::render::render;
 use crate::wal_archive::is_repository;
 use crate::{Context, Declaration};
@@ -51,7 +52,7 @@ struct CopyEnd<'a> {
 
 /// Adds the files and units for restore tests and copies. `hour` (UTC) is when the repository's
 /// full backup starts.
-pub(super) fn add_copies(
+pub(crate) fn add_copies(
     context: &Context<'_>,
     node: &Node,
     hour: usize,
@@ -63,12 +64,13 @@ pub(super) fn add_copies(
 
     // Half a day apart from the repository's own backups, so that they do not run at the same time.
     let hour = (hour + 12) % 24;
-    let (description, unit_name) = ("Weekly proof of backups", prove::SERVICE);
+    let (description, unit_name) = ("Weekly proof of backups", restore_test::SERVICE);
     let timer = Timer { description, unit: unit_name, days: "Sun", hour };
-    let copy_end = CopyEnd { user: ACCOUNT, version, dir: copy::DIR };
+    let copy_end = CopyEnd { user: ACCOUNT, version, dir: COPY_DIR };
     let later = format!("# Written by ennead.\n[Timer]\nUnit={unit_name}\nOnActiveSec=1h\n");
-    let clean = [copy::DIR, prove::DIR, space::OWN_DISK].map(|dir| format!("R! {dir}\n")).concat();
-    let settings = serde_json::json!(room::settings(context.fleet, node));
+    let clean =
+        [COPY_DIR, TEST_DIR, scratch_space::OWN_DISK].map(|dir| format!("R! {dir}\n")).concat();
+    let settings = serde_json::json!(test_nodes::settings(context.fleet, node));
 
     if is_repository(node) {
         crate::postgres::add_software(declaration, context);
@@ -88,21 +90,24 @@ pub(super) fn add_copies(
     declaration.ports.push(crate::action::tcp(super::partial::PORT, databases, "the copy"));
 
     declaration.files.extend([
-        file(PROVE_PATH, render(&ProveService { order, later: prove::LATER, dir: prove::DIR })),
+        file(
+            PROVE_PATH,
+            render(&ProveService { order, later: restore_test::LATER, dir: TEST_DIR }),
+        ),
         file(PROVE_TIMER_PATH, render(&timer)),
         file(COPY_END_PATH, render(&copy_end)),
         file(COPY_TIMER_PATH, COPY_TIMER),
-        file(&format!("/etc/systemd/system/{}", prove::LATER), later),
+        file(&format!("/etc/systemd/system/{}", restore_test::LATER), later),
         file(CLEAN_PATH, format!("# Written by ennead.\n{clean}")),
-        file(space::SETTINGS_PATH, format!("{settings:#}\n")),
+        file(scratch_space::SETTINGS_PATH, format!("{settings:#}\n")),
     ]);
     declaration.prepare.push(load_units());
     declaration.units.push(unit(PROVE_TIMER, OnChange::Restart, &[PROVE_TIMER_PATH.into()]));
 }
 
 /// Ends the restore tests of a database node that may have run them until now.
-pub(super) fn remove_copies(declaration: &mut Declaration) {
-    declaration.files.push(NodeAction::Absent { path: space::SETTINGS_PATH.into() });
+pub(crate) fn remove_copies(declaration: &mut Declaration) {
+    declaration.files.push(NodeAction::Absent { path: scratch_space::SETTINGS_PATH.into() });
     declaration.units.push(unit_off(PROVE_TIMER));
 }
 
@@ -117,7 +122,7 @@ fn jobs(node: &Node) -> u64 {
 /// Returns the action that makes systemd read the changed units that no order names, because only
 /// restores start them. It keeps them in memory while a timer runs.
 fn load_units() -> NodeAction {
-    let units = [copy::END, copy::END_LATER, prove::LATER].join(" ");
+    let units = [copy::END, copy::END_LATER, restore_test::LATER].join(" ");
     let are_current =
         format!("! systemctl show --property=NeedDaemonReload {units} | grep -q =yes");
     run_unless(&["systemctl", "daemon-reload"], &["sh", "-c", &are_current], RELOAD_DEADLINE_S)
@@ -126,7 +131,7 @@ fn load_units() -> NodeAction {
 /// Returns the action that ends the test and the copy if they are mounted in a directory that is
 /// about to move.
 fn end_before_move() -> NodeAction {
-    let end = format!("systemctl stop {} && systemctl start {}", prove::SERVICE, copy::END);
+    let end = format!("systemctl stop {} && systemctl start {}", restore_test::SERVICE, copy::END);
     let is_unused = format!("! grep -q ' {HOME}/' /proc/self/mounts");
     let stays = format!("{is_unused} || /usr/local/bin/ennead node disks are-moved {HOME}");
     run_unless(&["sh", "-c", &end], &["sh", "-c", &stays], crate::COPY_DEADLINE_S)

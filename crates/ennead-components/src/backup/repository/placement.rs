@@ -5,18 +5,18 @@ use std::collections::BTreeMap;
 
 use ennead_model::{Bucket, Fleet, Node, NodeName, Ref, RefKind, components};
 
-use super::store::Store;
-use super::{NAME, Options, PASSPHRASE};
+use super::disk_or_bucket::Store;
+use crate::backup::{NAME, Options, PASSPHRASE};
 use crate::wal_archive::{is_repository, repository_nodes};
 
 /// The directory of the repositories, each in a subdirectory with its node's name.
-pub(super) const REPOSITORY_DIRECTORY: &str = "/var/lib/pgbackrest";
+pub(crate) const REPOSITORY_DIRECTORY: &str = "/var/lib/pgbackrest";
 
 #[derive(Debug, Clone)]
 pub struct Repository<'a> {
     /// The repository's number in pgBackRest's settings. It is the same on every node, because both
     /// ends of a connection refer to repositories by number.
-    pub(super) number: usize,
+    pub(crate) number: usize,
     /// Its node's name, or `S3`, which is not a valid node name.
     pub name: &'a str,
     /// The first node that makes the backups in this repository.
@@ -26,12 +26,12 @@ pub struct Repository<'a> {
     /// Where its data is stored.
     pub store: Store,
     /// The bucket, if its data is stored there.
-    pub(super) s3: Option<&'a Bucket>,
+    pub(crate) s3: Option<&'a Bucket>,
 }
 
 impl Repository<'_> {
     /// Returns the path of its current generation, with a reference.
-    pub(super) fn path(&self, stanza: &str) -> String {
+    pub(crate) fn path(&self, stanza: &str) -> String {
         let generation = Ref::new(RefKind::GenerationDirectory, PASSPHRASE);
         match self.store {
             Store::Disk => format!("{REPOSITORY_DIRECTORY}/{}{generation}", self.name),
@@ -63,7 +63,7 @@ pub fn repositories<'a>(fleet: &'a Fleet, options: &'a Options) -> Vec<Repositor
 }
 
 /// Adds the component to every database node if any node has it, or there is a bucket for backups.
-pub(super) fn place_beside_databases(options: &Options, nodes: &mut BTreeMap<NodeName, Node>) {
+pub(crate) fn place_beside_databases(options: &Options, nodes: &mut BTreeMap<NodeName, Node>) {
     let backup = NAME.clone();
     if options.bucket.is_some() || nodes.values().any(|node| node.components.contains(NAME)) {
         let databases =

@@ -16,11 +16,12 @@ use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
-use super::place::Repository;
-use super::repository::newest_segment;
-use super::{failure, rescue};
+use super::former_primary;
 use crate::Declaration;
 use crate::action::{file, unit};
+use crate::backup::failure;
+use crate::backup::repository::contents::newest_segment;
+use crate::backup::repository::placement::Repository;
 use crate::component::ComponentError;
 use crate::postgres::query;
 
@@ -31,7 +32,7 @@ const SERVICE_PATH: &str = "/etc/systemd/system/ennead-archive-watch.service";
 const TIMER_PATH: &str = "/etc/systemd/system/ennead-archive-watch.timer";
 
 /// A probe that has not arrived after this time is late. The alert has the same number.
-pub(super) const LATE: SignedDuration = SignedDuration::from_mins(10);
+pub(crate) const LATE: SignedDuration = SignedDuration::from_mins(10);
 /// How many probes are remembered for a repository: those of a day.
 const PROBES_MAX: usize = 720;
 
@@ -76,22 +77,22 @@ impl Probe {
 type Waiting = BTreeMap<String, Vec<Probe>>;
 
 /// Adds the timer to a database node.
-pub(super) fn add(stanza: &str, repositories: &[Repository<'_>], to: &mut Declaration) {
+pub(crate) fn add(stanza: &str, repositories: &[Repository<'_>], to: &mut Declaration) {
     let repositories = repositories.iter().map(|it| (it.name.to_owned(), it.number)).collect();
     let order = serde_json::json!(Watch { stanza: stanza.to_owned(), repositories });
-    let service = include_str!("templates/ennead-archive-watch.service");
+    let service = include_str!("../templates/ennead-archive-watch.service");
 
     to.files.extend([
         file(SERVICE_PATH, service.replace("ORDER", &order.to_string())),
-        file(TIMER_PATH, include_str!("templates/ennead-archive-watch.timer")),
+        file(TIMER_PATH, include_str!("../templates/ennead-archive-watch.timer")),
     ]);
     to.units.push(unit("ennead-archive-watch.timer", OnChange::Restart, &[TIMER_PATH.into()]));
 }
 
 /// Records which probes are still missing, and commits another unless the database is idle. Only
 /// the primary keeps a record.
-pub(super) async fn watch(host: &dyn Host, order: &Watch) -> Result<(), ComponentError> {
-    rescue::retry(host).await?;
+pub(crate) async fn watch(host: &dyn Host, order: &Watch) -> Result<(), ComponentError> {
+    former_primary::retry(host).await?;
     // During an upgrade, the collector of 0.3.0 would report its last content as ever older.
     host.remove("/run/ennead-archive.prom".into()).await?;
     let Some((probe, mut snapshot)) = position(host).await? else {
@@ -159,7 +160,7 @@ fn oldest(waiting: &Waiting) -> impl Iterator<Item = (&String, Timestamp)> {
 }
 
 /// Returns, by repository, the time of the oldest probe that has not been seen there.
-pub(super) async fn missing_since(
+pub(crate) async fn missing_since(
     host: &dyn Host,
 ) -> Result<BTreeMap<String, Timestamp>, ComponentError> {
     Ok(oldest(&read(host).await?).map(|(name, since)| (name.clone(), since)).collect())

@@ -9,8 +9,7 @@ use ennead_model::{DatabaseName, NodeName};
 use serde::{Deserialize, Serialize};
 
 use super::copy::{Copy, Table};
-use super::partial::Part;
-use super::repository::Target;
+use crate::backup::wal::archive::Target;
 
 /// The input of `ennead node restore`. It has secrets.
 #[derive(Debug, Serialize, Deserialize)]
@@ -20,16 +19,6 @@ pub enum Order {
     Load(Box<LoadOrder>),
     /// Waits for a database of this name, and ends its sessions.
     Disconnect(DatabaseName),
-}
-
-impl Order {
-    pub fn part(&self) -> Part {
-        match self {
-            Self::Copy(_) => Part::Copy,
-            Self::Load(_) => Part::Load,
-            Self::Disconnect(_) => Part::Disconnect,
-        }
-    }
 }
 
 /// The work of the copy's node.

@@ -17,12 +17,11 @@ use ennead_model::OnChange;
 use futures::future::join_all;
 use serde::{Deserialize, Serialize};
 
-use super::apply::pgbackrest;
-use super::failure;
-use super::place::Repository;
-use super::scratch::LONG;
 use crate::Declaration;
 use crate::action::{file, unit};
+use crate::backup::failure;
+use crate::backup::pgbackrest::{LONG, pgbackrest};
+use crate::backup::repository::placement::Repository;
 use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::wal_archive::ROLE_CHANGED_PATH;
@@ -33,7 +32,7 @@ const SERVICE: &str = "ennead-archive-rescue.service";
 const TRIGGER: &str = "ennead-archive-rescue.path";
 
 /// Copies a file of the WAL into queues, unless PostgreSQL has reused it, and marks it as archived.
-const SAVE: &str = include_str!("scripts/save-wal.sh");
+const SAVE: &str = include_str!("../scripts/save-wal.sh");
 /// Prints the files that wait to be archived in a data directory. `pg_rewind` copies those of the
 /// primary, which sends them itself, and writes its label afterwards.
 const OWN: &str = r#"cd "$1" && for ready in pg_wal/archive_status/*.ready; do
@@ -83,7 +82,7 @@ impl Origin {
 }
 
 /// Adds the units to a database node.
-pub(super) fn add(stanza: &str, data: String, all: &[Repository<'_>], to: &mut Declaration) {
+pub(crate) fn add(stanza: &str, data: String, all: &[Repository<'_>], to: &mut Declaration) {
     let repositories = all.iter().map(|it| it.name.to_owned()).collect();
     let order = serde_json::json!(Rescue { stanza: stanza.to_owned(), data, repositories });
     let path = |name| format!("/etc/systemd/system/{name}");
@@ -92,14 +91,14 @@ pub(super) fn add(stanza: &str, data: String, all: &[Repository<'_>], to: &mut D
     };
 
     to.files.extend([
-        file(&path(SERVICE), fill(include_str!("templates/ennead-archive-rescue.service"))),
-        file(&path(TRIGGER), fill(include_str!("templates/ennead-archive-rescue.path"))),
+        file(&path(SERVICE), fill(include_str!("../templates/ennead-archive-rescue.service"))),
+        file(&path(TRIGGER), fill(include_str!("../templates/ennead-archive-rescue.path"))),
     ]);
     to.units.push(unit(TRIGGER, OnChange::Restart, &[path(TRIGGER).into()]));
 }
 
 /// Starts another attempt if copies are still waiting for a repository.
-pub(super) async fn retry(host: &dyn Host) -> Result<(), ComponentError> {
+pub(crate) async fn retry(host: &dyn Host) -> Result<(), ComponentError> {
     if host.facts(DIR.into()).await?.is_some() {
         host.run_ok(&Command::new("systemctl").args(["start", "--no-block", SERVICE])).await?;
     }
@@ -107,7 +106,7 @@ pub(super) async fn retry(host: &dyn Host) -> Result<(), ComponentError> {
 }
 
 /// Copies WAL that may be missing in a repository, and sends all copies.
-pub(super) async fn rescue(host: &dyn Host, order: &Rescue) -> Result<(), ComponentError> {
+pub(crate) async fn rescue(host: &dyn Host, order: &Rescue) -> Result<(), ComponentError> {
     let data = Utf8Path::new(&order.data);
     let saved = if host.facts(&data.join("postmaster.pid")).await?.is_none() {
         // Its next role is unknown, and Patroni may be rewinding or replacing its files.

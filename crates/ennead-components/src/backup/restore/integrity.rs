@@ -11,8 +11,8 @@ use ennead_host::clock::Stopwatch;
 use ennead_host::{Command, Host, HostError};
 use futures::future::join_all;
 
-use super::failure;
-use super::scratch::Scratch;
+use super::scratch_database::Scratch;
+use crate::backup::failure;
 use crate::component::ComponentError;
 
 /// The role that checks and counts. `checker.sql` creates it.
@@ -29,24 +29,24 @@ const NAMES_MAX: usize = 5;
 
 /// What a restore test has found in databases without damage.
 #[derive(Debug, Default)]
-pub(super) struct Inspected {
+pub(crate) struct Inspected {
     /// Users' tables.
-    pub(super) tables: u64,
-    pub(super) rows: u64,
+    pub(crate) tables: u64,
+    pub(crate) rows: u64,
     /// The indexes that could not be compared with their tables, in one entry for each database.
-    pub(super) unchecked: Vec<String>,
+    pub(crate) unchecked: Vec<String>,
 }
 
 /// Checks every table and B-tree index, in `jobs` sessions at a time.
 ///
 /// # Errors
 /// Names each database that has failed, after all have been checked.
-pub(super) async fn inspect(
+pub(crate) async fn inspect(
     host: &dyn Host,
     copy: &Scratch,
     jobs: u64,
 ) -> Result<Inspected, ComponentError> {
-    host.run_ok(&copy.query("postgres", include_str!("scripts/checker.sql"))).await?;
+    host.run_ok(&copy.query("postgres", include_str!("../scripts/checker.sql"))).await?;
     let databases = host.run_ok(&copy.query("postgres", DATABASES).deadline(STEP_LEAST)).await?;
 
     let (mut all, mut whole, mut failures) = (Inspected::default(), 0, Vec::new());
@@ -87,7 +87,7 @@ struct Database<'a> {
 
 impl Database<'_> {
     async fn inspect(&self) -> Result<Inspected, String> {
-        let admit = self.copy.query(self.name, include_str!("scripts/admit-checker.sql"));
+        let admit = self.copy.query(self.name, include_str!("../scripts/admit-checker.sql"));
         self.answer(admit).await?;
 
         let tables = self.copy.program("pg_amcheck").env("PGDATABASE", self.name);
@@ -96,7 +96,7 @@ impl Database<'_> {
         self.require_silence(tables).await?;
         self.check_indexes().await?;
 
-        let count = self.answer(self.query(include_str!("scripts/count.sql"))).await?;
+        let count = self.answer(self.query(include_str!("../scripts/count.sql"))).await?;
         let counted = count.trim().split_once('|');
         let counted = counted.and_then(|(tables, rows)| tables.parse().ok().zip(rows.parse().ok()));
         let (tables, rows) =
@@ -110,7 +110,9 @@ impl Database<'_> {
     async fn check_indexes(&self) -> Result<(), String> {
         let check = |job| {
             let share = [format!("--set=jobs={}", self.jobs), format!("--set=job={job}")];
-            self.require_silence(self.query(include_str!("scripts/check-indexes.sql")).args(share))
+            self.require_silence(
+                self.query(include_str!("../scripts/check-indexes.sql")).args(share),
+            )
         };
 
         let results = join_all((0..self.jobs).map(check)).await;
@@ -122,7 +124,8 @@ impl Database<'_> {
     /// Compares the indexes with expressions with their tables, all within one deadline. Returns
     /// the names of those for which that was not possible.
     async fn compare_computed_indexes(&self) -> Result<Vec<String>, String> {
-        let indexes = self.answer(self.query(include_str!("scripts/computed-indexes.sql"))).await?;
+        let indexes =
+            self.answer(self.query(include_str!("../scripts/computed-indexes.sql"))).await?;
         let (watch, mut unchecked, mut damaged) = (Stopwatch::start(), Vec::new(), Vec::new());
 
         for (oid, name) in indexes.lines().filter_map(|line| line.split_once('|')) {
@@ -146,7 +149,7 @@ impl Database<'_> {
 
     /// Compares an index with its table. Returns the SQLSTATE; `None` if the check did not end.
     async fn compare(&self, oid: u32, deadline: Duration) -> Result<Option<String>, String> {
-        let compare = self.query(include_str!("scripts/compare-index.sql"));
+        let compare = self.query(include_str!("../scripts/compare-index.sql"));
         let compare = last_words(compare.arg(format!("--set=index={oid}")).deadline(deadline));
 
         match self.host.run(&compare).await {

@@ -9,31 +9,30 @@ use camino::Utf8Path;
 use ennead_host::{FileWrite, Host, HostError, clock};
 use jiff::SignedDuration;
 
-use super::apply::{IO_TIMEOUT, pgbackrest};
-use super::failure;
+use super::disk_or_bucket::Store;
+use super::info::{Stanza, info};
 use super::passphrases::{DIRECTORY_PREFIX, Passphrase};
-use super::place::REPOSITORY_DIRECTORY;
-use super::repository::{Stanza, info};
-use super::scratch::LONG;
-use super::store::Store;
+use super::placement::REPOSITORY_DIRECTORY;
+use crate::backup::failure;
+use crate::backup::pgbackrest::{IO_TIMEOUT, LONG, pgbackrest};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::stall;
 
 /// Contains the list of passphrases.
-pub(super) const PASSPHRASES_PATH: &str = "/etc/pgbackrest/passphrases";
+pub(crate) const PASSPHRASES_PATH: &str = "/etc/pgbackrest/passphrases";
 /// Earlier generations get numbers above this. The newest keeps its repository's number, because
 /// the other end of a connection refuses its own path under another one.
 const EARLIER_KEYS: usize = 100;
 
 /// One generation of one repository.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) struct Part {
+pub(crate) struct Part {
     /// Its number in the derived settings.
-    pub(super) key: usize,
+    pub(crate) key: usize,
     /// The repository's number.
-    pub(super) repository: usize,
-    pub(super) generation: u32,
+    pub(crate) repository: usize,
+    pub(crate) generation: u32,
 }
 
 impl Part {
@@ -44,15 +43,15 @@ impl Part {
 
 /// Settings with which pgBackRest reads all generations.
 #[derive(Debug)]
-pub(super) struct Generations {
+pub(crate) struct Generations {
     /// The option that selects them.
-    pub(super) option: String,
+    pub(crate) option: String,
     /// The newest first. Empty if there is only one, which the node's own settings describe.
     parts: Vec<Part>,
 }
 
 /// Returns a node's passphrases, the current one first.
-pub(super) async fn passphrases(host: &dyn Host) -> Result<Vec<Passphrase>, ComponentError> {
+pub(crate) async fn passphrases(host: &dyn Host) -> Result<Vec<Passphrase>, ComponentError> {
     Ok(Passphrase::list(&read(host, PASSPHRASES_PATH).await?))
 }
 
@@ -68,7 +67,7 @@ fn repository_setting(line: &str) -> Option<(usize, &str, &str)> {
 }
 
 /// Returns the number and the path of the first repository in the settings at `config`.
-pub(super) async fn first_path(
+pub(crate) async fn first_path(
     host: &dyn Host,
     config: &str,
 ) -> Result<Option<(usize, String)>, HostError> {
@@ -111,7 +110,7 @@ fn derive(config: &str, only: Option<usize>, passphrases: &[Passphrase]) -> (Str
 
 impl Generations {
     /// Prepares to read the repositories of the settings at `config`, or `only` one of them.
-    pub(super) async fn of(
+    pub(crate) async fn of(
         host: &dyn Host,
         config: &str,
         only: Option<usize>,
@@ -124,7 +123,7 @@ impl Generations {
     }
 
     /// Like [`Generations::of`], for some generations.
-    pub(super) async fn with(
+    pub(crate) async fn with(
         host: &dyn Host,
         config: &str,
         only: Option<usize>,
@@ -151,22 +150,22 @@ impl Generations {
         Ok(Self { option, parts })
     }
 
-    pub(super) fn are_several(&self) -> bool {
+    pub(crate) fn are_several(&self) -> bool {
         self.parts.len() > 1
     }
 
     /// Returns what a repository's number in pgBackRest's answers stands for.
-    pub(super) fn part(&self, key: usize) -> Part {
+    pub(crate) fn part(&self, key: usize) -> Part {
         let found = self.parts.iter().find(|part| part.key == key);
         found.copied().unwrap_or(Part { key, repository: key, generation: 0 })
     }
 
     /// Returns the options that select one generation of one repository.
-    pub(super) fn select(&self, key: usize) -> Vec<String> {
+    pub(crate) fn select(&self, key: usize) -> Vec<String> {
         vec![self.option.clone(), format!("--repo={key}")]
     }
 
-    pub(super) async fn info(
+    pub(crate) async fn info(
         &self,
         host: &dyn Host,
         stanza: &str,
@@ -176,7 +175,7 @@ impl Generations {
 
     /// Returns the options for the current generation of a repository, and for each earlier one
     /// that it has.
-    pub(super) async fn each(
+    pub(crate) async fn each(
         &self,
         host: &dyn Host,
         stanza: &str,
@@ -222,7 +221,7 @@ pub async fn oldest_in_use(
 
 /// Removes the backups of earlier generations that the retention no longer requires. pgBackRest
 /// does that only where it has just made a backup.
-pub(super) async fn expire(
+pub(crate) async fn expire(
     host: &dyn Host,
     stanza: &str,
     store: Store,
@@ -256,7 +255,7 @@ pub(super) async fn expire(
 
 /// Fails if a repository has a generation that the node's passphrases do not know. A restore would
 /// miss everything since that change.
-pub(super) async fn refuse_later(
+pub(crate) async fn refuse_later(
     host: &dyn Host,
     stanza: &str,
     store: Store,

@@ -3,9 +3,9 @@
 use ennead_model::entry::VOLUME_GB;
 use ennead_model::{Catalogue, Finding, Fleet, Node, Volume, VolumeName, components};
 
-use super::Options;
-use super::space::{ScratchVolume, Settings};
+use super::scratch_space::{ScratchVolume, Settings};
 use crate::Context;
+use crate::backup::Options;
 use crate::disks::volume_id;
 use crate::wal_archive::{is_repository, repository_nodes};
 
@@ -79,7 +79,7 @@ fn volume_of<'a>(fleet: &'a Fleet, node: &Node) -> Option<&'a Volume> {
 }
 
 /// Returns what a node needs to know about its scratch space.
-pub(super) fn settings(fleet: &Fleet, node: &Node) -> Settings {
+pub(crate) fn settings(fleet: &Fleet, node: &Node) -> Settings {
     let volume = volume_of(fleet, node);
     Settings {
         volume: volume.map(|it| ScratchVolume { id: volume_id(it), size_gb: it.size_gb }),
@@ -88,7 +88,7 @@ pub(super) fn settings(fleet: &Fleet, node: &Node) -> Settings {
 }
 
 /// Says where a bucket is tested, which nodes get a scratch volume, and where no test can run.
-pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
+pub(crate) fn check(context: &Context<'_>) -> Vec<Finding> {
     let (fleet, options) = (context.fleet, context.options);
     let nodes = copy_nodes(fleet, &options.backup);
     let mut findings = Vec::new();

@@ -11,10 +11,10 @@ use ennead_database::Identifier;
 use ennead_host::{Command, Host};
 use serde::Deserialize;
 
-use super::apply::pgbackrest;
-use super::failure;
-use super::repository::Found;
-use super::scratch::{LONG, Scratch};
+use super::scratch_database::Scratch;
+use crate::backup::failure;
+use crate::backup::pgbackrest::{LONG, pgbackrest};
+use crate::backup::repository::contents::Found;
 use crate::component::ComponentError;
 use crate::postgres::{PLATFORM, USER};
 use crate::stall;
@@ -27,23 +27,23 @@ const SYSTEM_DATABASES: [&str; 4] = [PLATFORM, "postgres", "template0", "templat
 /// PostgreSQL's options for the replay. Some WAL, such as that for a vacuum, names a page without
 /// containing it, and replay would end at an empty one. Each such page is logged as a warning,
 /// whatever the backup's settings say.
-pub(super) const TOLERATE_EMPTY_PAGES: &str =
+pub(crate) const TOLERATE_EMPTY_PAGES: &str =
     "-c ignore_invalid_pages=on -c log_min_messages=warning";
 
 /// The one database to unpack.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Selection<'a> {
+pub(crate) struct Selection<'a> {
     /// Its name at the restored time.
-    pub(super) name: &'a Identifier,
+    pub(crate) name: &'a Identifier,
     /// The OID of the database in the backup that its files come from, once that is known.
-    pub(super) origin: Option<u32>,
+    pub(crate) origin: Option<u32>,
 }
 
 /// The part of a backup that is not unpacked.
 #[derive(Debug, Default)]
-pub(super) struct LeftOut {
-    pub(super) oids: Vec<u32>,
-    pub(super) bytes: u64,
+pub(crate) struct LeftOut {
+    pub(crate) oids: Vec<u32>,
+    pub(crate) bytes: u64,
 }
 
 /// The value of a line in a backup's manifest: of a database, or of a file.
@@ -56,7 +56,7 @@ struct Value {
 
 impl Selection<'_> {
     /// Returns what to leave out of a backup.
-    pub(super) async fn left_out(
+    pub(crate) async fn left_out(
         self,
         host: &dyn Host,
         stanza: &str,
@@ -103,12 +103,13 @@ impl Selection<'_> {
     ///
     /// # Errors
     /// The WAL refers to pages that it, or the catalogs of the whole cluster, lack.
-    pub(super) async fn missing_origin(
+    pub(crate) async fn missing_origin(
         self,
         host: &dyn Host,
         restored: &Scratch,
     ) -> Result<Option<u32>, ComponentError> {
-        let listed = restored.query_text(host, include_str!("scripts/list-left-out.sql")).await?;
+        let listed =
+            restored.query_text(host, include_str!("../scripts/list-left-out.sql")).await?;
         let databases: BTreeMap<String, (u32, Option<u32>)> = serde_json::from_str(&listed)
             .map_err(|error| failure(format!("the copy's databases cannot be listed: {error}")))?;
 
@@ -135,14 +136,14 @@ impl Selection<'_> {
 
 impl LeftOut {
     /// Returns the options for `pgbackrest restore`.
-    pub(super) fn options(&self) -> impl Iterator<Item = String> {
+    pub(crate) fn options(&self) -> impl Iterator<Item = String> {
         self.oids.iter().map(|oid| format!("--db-exclude={oid}"))
     }
 
     /// Marks the databases in a restored directory, before WAL is replayed.
-    pub(super) async fn mark(&self, host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
+    pub(crate) async fn mark(&self, host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
         if !self.oids.is_empty() {
-            let mark = ["-c", include_str!("scripts/mark-left-out.sh"), "sh", dir];
+            let mark = ["-c", include_str!("../scripts/mark-left-out.sh"), "sh", dir];
             let mark = Command::new("sh").args(mark).args(self.oids.iter().map(u32::to_string));
             host.run_ok(&mark.user(USER)).await?;
         }

@@ -11,12 +11,13 @@ use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
+use super::contents::{self, has_backup};
+use super::disk_or_bucket::Store;
 use super::generations::{Generations, passphrases};
-use super::place::{REPOSITORY_DIRECTORY, Repository};
-use super::repository::{self, has_backup};
-use super::scratch::LONG;
-use super::store::Store;
-use super::{Passphrase, apply, failure, make};
+use super::placement::{REPOSITORY_DIRECTORY, Repository};
+use super::{run_backup, setup};
+use crate::backup::pgbackrest::LONG;
+use crate::backup::{Passphrase, failure};
 use crate::component::ComponentError;
 use crate::stall;
 
@@ -24,7 +25,7 @@ use crate::stall;
 /// name begins with one.
 const DIR: &str = "/var/lib/pgbackrest/.kept";
 /// The unit that links new files into the newest state.
-pub(super) const SERVICE: &str = "ennead-backup-keep.service";
+pub(crate) const SERVICE: &str = "ennead-backup-keep.service";
 /// If the newest backup is older than this, the daily backup is missing and not just slow.
 const OVERDUE: SignedDuration = SignedDuration::from_hours(26);
 /// An age that no state reaches.
@@ -35,11 +36,11 @@ const TIME: &str = "%Y%m%dT%H%M%SZ";
 /// Begins a new state if there is a new backup, otherwise adds new WAL segments to the newest
 /// state. Skips names that pgBackRest does not use, and second versions of a segment, which would
 /// make the first one useless. Then removes each state whose successor began more than `days` ago.
-const KEEP: &str = include_str!("scripts/keep.sh");
+const KEEP: &str = include_str!("../scripts/keep.sh");
 
 /// Replaces the repository with a state. pgBackRest owns the directories again, root still owns the
 /// files.
-const REVERT: &str = include_str!("scripts/revert.sh");
+const REVERT: &str = include_str!("../scripts/revert.sh");
 
 /// Records whether WAL has been missing since the newest backup, for the metrics and for
 /// `ennead status`.
@@ -49,13 +50,13 @@ const MARK: &str = r#"echo "$2" > "$1""#;
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Keep {
     /// The repository's name, which is also the name of its node.
-    pub(super) repository: String,
+    pub(crate) repository: String,
     /// pgBackRest's name for the database: the platform's name.
-    pub(super) stanza: String,
+    pub(crate) stanza: String,
     /// The stores into which the node makes backups.
-    pub(super) stores: Vec<Store>,
+    pub(crate) stores: Vec<Store>,
     /// How many days a state is kept.
-    pub(super) days: u32,
+    pub(crate) days: u32,
 }
 
 /// Returns the command that runs a script with the directories of a repository and of its states.
@@ -70,20 +71,20 @@ fn without_links(script: &str, repository: &str) -> Command {
 
 /// Keeps the new files of the node's repository (see [`KEEP`]). Starts a backup into each store
 /// that needs one now.
-pub(super) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentError> {
+pub(crate) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentError> {
     let directory = current_directory(&passphrases(host).await?);
     let keep = without_links(KEEP, &order.repository);
     let keep = keep.args([&order.stanza, &order.days.to_string(), &directory]);
     stall::run_ok(host, &keep.deadline(LONG)).await?;
 
     for store in &order.stores {
-        let (newest, has_gap) = repository::newest(host, &order.stanza, *store).await?;
+        let (newest, has_gap) = contents::newest(host, &order.stanza, *store).await?;
         let mark = ["-c", MARK, "sh", store.gap_path(), if has_gap { "1" } else { "0" }];
         host.run_ok(&Command::new("sh").args(mark)).await?;
 
         if let (Store::S3, Some(newest)) = (store, newest) {
             // Another node may have made it.
-            make::note_end(host, newest).await?;
+            run_backup::note_end(host, newest).await?;
         }
         if newest.is_none() && *store == Store::Disk && has_kept_a_backup(host, &directory).await? {
             // Somebody has removed the backups. A new backup would become the state that `revert`
@@ -157,7 +158,7 @@ pub async fn revert(
     let keep = without_links(KEEP, repository.name).args([stanza, FOREVER_DAYS, &directory]);
     host.run_ok(&keep.deadline(LONG)).await?;
     // No backup may write into the reverted repository.
-    apply::stop_backups(host, Store::Disk).await?;
+    setup::stop_backups(host, Store::Disk).await?;
 
     let states = kept_states(host).await?;
     for index in 0..passphrases.len() {
@@ -180,7 +181,7 @@ pub async fn revert(
             stall::run_ok(host, &revert.deadline(LONG)).await?;
             // The state may be older than the current generation, which has to take new WAL.
             if index > 0
-                && let Err(error) = apply::create_stanza(host, stanza, Store::Disk).await
+                && let Err(error) = setup::create_stanza(host, stanza, Store::Disk).await
             {
                 tracing::warn!("run `ennead backup create --full` once the database runs: {error}");
             }

@@ -8,23 +8,23 @@ use ennead_host::{Command, FileWrite, Host};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::inspect::{Inspected, inspect};
-use super::repository::{Backup, Source, all_backups};
-use super::scratch::{LONG, Scratch};
-use super::{copy, failure, space};
+use super::integrity::{Inspected, inspect};
+use super::scratch_database::Scratch;
+use super::scratch_space::{self, COPY_DIR, NEWEST_PATH, TEST_DIR};
+use crate::backup::failure;
+use crate::backup::pgbackrest::LONG;
+use crate::backup::repository::contents::{Backup, Source, all_backups};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::stall::Job;
 
-/// Where a backup is restored for its test, in the scratch space.
-pub(super) const DIR: &str = "/var/lib/ennead-scratch/proof";
 /// The report. It is in the repositories' directory, so that it outlives the server if they are on
 /// a volume.
-pub(super) const REPORT_PATH: &str = "/var/lib/pgbackrest/proof.json";
+pub(crate) const REPORT_PATH: &str = "/var/lib/pgbackrest/proof.json";
 /// The unit that tests the repository each week.
-pub(super) const SERVICE: &str = "ennead-backup-prove.service";
+pub(crate) const SERVICE: &str = "ennead-backup-prove.service";
 /// The timer that starts the test again after it has made way for a copy.
-pub(super) const LATER: &str = "ennead-backup-prove-later.timer";
+pub(crate) const LATER: &str = "ennead-backup-prove-later.timer";
 /// Age at which a weekly test counts as overdue.
 const AGE_MAX: Duration = Duration::from_hours(8 * 24);
 
@@ -35,12 +35,12 @@ pub const DATABASES: &str = "SELECT datname FROM pg_database WHERE datallowconn 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Prove {
     /// pgBackRest's name for the database: the platform's name.
-    pub(super) stanza: String,
+    pub(crate) stanza: String,
     /// PostgreSQL's major version.
-    pub(super) version: u32,
+    pub(crate) version: u32,
     /// How many sessions check a database at a time; one if it is missing.
     #[serde(default)]
-    pub(super) jobs: u64,
+    pub(crate) jobs: u64,
 }
 
 /// The report of a restore test.
@@ -79,9 +79,9 @@ pub enum Outcome {
     },
 }
 
-/// Tests the node's repository and stores the report. [`SERVICE`] removes [`DIR`] afterwards, even
-/// if this process was killed.
-pub(super) async fn prove(host: &dyn Host, order: Prove) -> Result<(), ComponentError> {
+/// Tests the node's repository and stores the report. [`SERVICE`] removes [`TEST_DIR`] afterwards,
+/// even if this process was killed.
+pub(crate) async fn prove(host: &dyn Host, order: Prove) -> Result<(), ComponentError> {
     let newest = all_backups(host).await?.pop();
     let newest = newest.ok_or_else(|| failure("there is no backup to test yet".to_owned()))?;
 
@@ -109,15 +109,15 @@ pub(super) async fn prove(host: &dyn Host, order: Prove) -> Result<(), Component
 
 /// Returns whether a copy is being made, or leaves too little room for the test of a backup.
 async fn is_copy_in_the_way(host: &dyn Host, backup: &Backup) -> Result<bool, ComponentError> {
-    if host.facts(copy::DIR.into()).await?.is_none() {
+    if host.facts(COPY_DIR.into()).await?.is_none() {
         return Ok(false);
     }
-    let is_complete = host.facts(copy::NEWEST_PATH.into()).await?.is_some();
-    Ok(!is_complete || !space::fits(host, copy::DIR, backup.database_bytes).await?)
+    let is_complete = host.facts(NEWEST_PATH.into()).await?.is_some();
+    Ok(!is_complete || !scratch_space::fits(host, COPY_DIR, backup.database_bytes).await?)
 }
 
 /// Stops a running test, which starts again later. A copy goes first: somebody waits for it.
-pub(super) async fn make_way(host: &dyn Host) -> Result<(), ComponentError> {
+pub(crate) async fn make_way(host: &dyn Host) -> Result<(), ComponentError> {
     let systemctl = |verb| Command::new("systemctl").args([verb, SERVICE]);
     if host.run(&systemctl("is-active")).await?.stdout_text().trim() != "activating" {
         return Ok(());
@@ -137,8 +137,13 @@ async fn start_later(host: &dyn Host) -> Result<(), ComponentError> {
 
 async fn restore_and_read(host: &dyn Host, order: Prove) -> Result<Outcome, ComponentError> {
     let Prove { stanza, version, jobs } = order;
-    let copy =
-        Scratch { stanza, version, dir: DIR.to_owned(), is_confined: true, needs_limits: false };
+    let copy = Scratch {
+        stanza,
+        version,
+        dir: TEST_DIR.to_owned(),
+        is_confined: true,
+        needs_limits: false,
+    };
     let newest = Source { repository: None, skipped: 0 };
     let restored = copy.restore_temporary(host, newest, None, None).await?;
     let restored =
@@ -197,7 +202,7 @@ pub async fn last_proof(host: &dyn Host) -> Result<Option<Proof>, ComponentError
 
 /// Returns why backups may be unusable: the last restore test failed, or there has been none for
 /// more than a week.
-pub(super) fn doubt(proof: Option<&Proof>, backups: &[Backup], now: Timestamp) -> Option<String> {
+pub(crate) fn doubt(proof: Option<&Proof>, backups: &[Backup], now: Timestamp) -> Option<String> {
     if let Some(Proof { at, backup, outcome: Outcome::Failed { why } }) = proof {
         return Some(format!("restoring {backup} failed at {at}: {why}"));
     }

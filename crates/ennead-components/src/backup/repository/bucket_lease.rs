@@ -11,9 +11,9 @@ use ennead_host::clock::{now, pause_for};
 use ennead_host::{Command, Host};
 use serde::Deserialize;
 
-use super::apply::{IO_TIMEOUT, pgbackrest};
-use super::failure;
-use super::store::Store;
+use super::disk_or_bucket::Store;
+use crate::backup::failure;
+use crate::backup::pgbackrest::{IO_TIMEOUT, pgbackrest};
 use crate::component::ComponentError;
 
 /// The directory of the writers' files, in the repository.
@@ -45,7 +45,7 @@ struct Lease<'a> {
 ///
 /// # Errors
 /// The bucket does not answer. If the work has begun, it is dropped, which kills its programs.
-pub(super) async fn holding<T>(
+pub(crate) async fn holding<T>(
     host: &dyn Host,
     stanza: &str,
     work: impl Future<Output = T>,

@@ -9,14 +9,20 @@ use ennead_host::clock::pause_for;
 use ennead_host::{Command, Host};
 use serde::{Deserialize, Serialize};
 
-use super::scratch::LONG;
-use super::{copy, failure, prove};
+use crate::backup::failure;
+use crate::backup::pgbackrest::LONG;
 use crate::component::ComponentError;
 
 /// The file with the [`Settings`], as JSON. Only nodes that run restore tests have it.
 pub const SETTINGS_PATH: &str = "/etc/ennead/scratch.json";
+/// The directory of the copy.
+pub(crate) const COPY_DIR: &str = "/var/lib/ennead-scratch/copy";
+/// Exists once the copy is complete.
+pub(crate) const NEWEST_PATH: &str = "/var/lib/ennead-scratch/copy.newest";
+/// Where a backup is restored for its test.
+pub(crate) const TEST_DIR: &str = "/var/lib/ennead-scratch/proof";
 /// Where the encrypted directories are mounted.
-pub const DIRS: [&str; 2] = [copy::DIR, prove::DIR];
+pub const DIRS: [&str; 2] = [COPY_DIR, TEST_DIR];
 /// Where they are stored on a node without a scratch volume.
 pub const OWN_DISK: &str = "/var/lib/ennead-disk/scratch";
 
@@ -44,13 +50,13 @@ pub struct ScratchVolume {
 }
 
 /// Mounts an empty encrypted directory at one of [`DIRS`]. Nothing may run there.
-pub(super) async fn open(host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
+pub(crate) async fn open(host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
     host.run_ok(&agent("open-scratch", dir)).await?;
     Ok(())
 }
 
 /// Removes that directory and its key, if there is one.
-pub(super) async fn close(host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
+pub(crate) async fn close(host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
     host.run_ok(&agent("close-scratch", dir)).await?;
     Ok(())
 }
@@ -60,12 +66,12 @@ fn agent(verb: &str, dir: &str) -> Command {
 }
 
 /// Returns whether a database of this size fits on the file system of a directory.
-pub(super) async fn fits(host: &dyn Host, dir: &str, bytes: u64) -> Result<bool, ComponentError> {
+pub(crate) async fn fits(host: &dyn Host, dir: &str, bytes: u64) -> Result<bool, ComponentError> {
     Ok(usable(host, dir, spare_percent(host, dir).await?).await? >= bytes + WAL_BYTES)
 }
 
 /// Fails unless it fits: a full disk would stop everything else on the node.
-pub(super) async fn require(host: &dyn Host, dir: &str, bytes: u64) -> Result<(), ComponentError> {
+pub(crate) async fn require(host: &dyn Host, dir: &str, bytes: u64) -> Result<(), ComponentError> {
     let free = usable(host, dir, spare_percent(host, dir).await?).await?;
     let needed = bytes + WAL_BYTES;
     if free >= needed {
@@ -82,7 +88,7 @@ pub(super) async fn require(host: &dyn Host, dir: &str, bytes: u64) -> Result<()
 
 /// Waits until one of [`DIRS`] has used up its room, and returns the error for that. No estimate
 /// can tell how much a database grows while its WAL is replayed.
-pub(super) async fn until_full(host: &dyn Host, dir: &str) -> ComponentError {
+pub(crate) async fn until_full(host: &dyn Host, dir: &str) -> ComponentError {
     let percent = match spare_percent(host, dir).await {
         Ok(percent) => percent,
         Err(error) => return error,

@@ -13,8 +13,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
-use super::failure;
 use super::partial_order::Order;
+use crate::backup::failure;
 use crate::component::ComponentError;
 use crate::postgres;
 
@@ -49,6 +49,16 @@ pub enum Part {
     Load,
     /// Disconnects a replica's clients from the replaced database. It has no report.
     Disconnect,
+}
+
+impl Order {
+    pub fn part(&self) -> Part {
+        match self {
+            Self::Copy(_) => Part::Copy,
+            Self::Load(_) => Part::Load,
+            Self::Disconnect(_) => Part::Disconnect,
+        }
+    }
 }
 
 /// What all parts of one attempt have in common.
@@ -295,7 +305,7 @@ fn stop(unit: &str) -> Command {
 }
 
 /// Describes a restore on this node that runs, or whose end no command has shown yet.
-pub(super) async fn observe(host: &dyn Host) -> Option<String> {
+pub(crate) async fn observe(host: &dyn Host) -> Option<String> {
     for part in [Part::Load, Part::Copy] {
         // A report that cannot be read must not hide the state of the backups.
         let Ok(Some(Report { ticket, end, .. })) = part.look(host).await else { continue };

@@ -3,19 +3,16 @@
 use askama::Template;
 use ennead_model::{Node, OnChange};
 
-use super::keep::{Keep, SERVICE as KEEP_SERVICE};
-use super::store::Store;
+use super::disk_or_bucket::Store;
+use super::protected_snapshots::{Keep, SERVICE as KEEP_SERVICE};
 use crate::action::{file, unit};
 use crate::render::render;
 use crate::{Context, Declaration};
 
 /// The timer of the weekly full backup into a node's own repository; database nodes have no such
 /// timer.
-pub(super) const FULL_TIMER_PATH: &str = "/etc/systemd/system/ennead-backup-full.timer";
+pub(crate) const FULL_TIMER_PATH: &str = "/etc/systemd/system/ennead-backup-full.timer";
 const UNITS: &str = "/etc/systemd/system";
-/// A file whose modification time is that of the newest backup in the bucket. This avoids a request
-/// to the S3 service.
-pub(super) const S3_END_PATH: &str = "/var/lib/pgbackrest/s3-end";
 
 #[derive(Template)]
 #[template(path = "backup/templates/ennead-backup@.service", escape = "none")]
@@ -25,11 +22,11 @@ struct Service {
 
 #[derive(Template)]
 #[template(path = "backup/templates/backup.timer", escape = "none")]
-pub(super) struct Timer<'a> {
-    pub(super) description: &'a str,
-    pub(super) unit: &'a str,
-    pub(super) days: &'a str,
-    pub(super) hour: usize,
+pub(crate) struct Timer<'a> {
+    pub(crate) description: &'a str,
+    pub(crate) unit: &'a str,
+    pub(crate) days: &'a str,
+    pub(crate) hour: usize,
 }
 
 const KEEP_TIMER_NAME: &str = "ennead-backup-keep.timer";
@@ -47,17 +44,17 @@ struct KeepService {
 /// Returns the hour (UTC) at which backups into the repository with this number start. Backups into
 /// different repositories start hours apart, because pgBackRest allows only one backup of a
 /// database at a time.
-pub(super) fn hour(repository_number: usize) -> usize {
+pub(crate) fn hour(repository_number: usize) -> usize {
     (3 * repository_number - 2) % 24
 }
 
 /// Returns the timers of a node that makes only the backups in the bucket.
-pub(super) fn bucket_timers() -> [String; 3] {
+pub(crate) fn bucket_timers() -> [String; 3] {
     let timer = |kind: &str| format!("{}-{kind}.timer", Store::S3.units());
     [timer("full"), timer("diff"), KEEP_TIMER_NAME.to_owned()]
 }
 
-pub(super) fn add_schedule(store: Store, stanza: &str, hour: usize, declaration: &mut Declaration) {
+pub(crate) fn add_schedule(store: Store, stanza: &str, hour: usize, declaration: &mut Declaration) {
     // systemd replaces `%i` with the kind in the unit's name.
     let order = serde_json::json!({ "kind": "%i", "stanza": stanza, "store": store });
     let service = Service { order: order.to_string() };
@@ -76,7 +73,7 @@ pub(super) fn add_schedule(store: Store, stanza: &str, hour: usize, declaration:
 
 /// Adds the units that keep copies of a repository's files where database nodes cannot change them,
 /// and that start a backup if WAL or a backup is missing.
-pub(super) fn add_keeping(
+pub(crate) fn add_keeping(
     context: &Context<'_>,
     node: &Node,
     stores: Vec<Store>,

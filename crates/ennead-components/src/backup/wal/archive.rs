@@ -8,11 +8,11 @@ use ennead_host::clock::now;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::apply::{IO_TIMEOUT, pgbackrest};
-use super::failure;
-use super::generations::Generations;
-use super::repository::{Entry, Stanza, Target};
-use super::store::Store;
+use crate::backup::failure;
+use crate::backup::pgbackrest::{IO_TIMEOUT, pgbackrest};
+use crate::backup::repository::disk_or_bucket::Store;
+use crate::backup::repository::generations::Generations;
+use crate::backup::repository::info::{Entry, Stanza};
 use crate::component::ComponentError;
 
 /// Number of WAL segments in a block of 4 GiB. A segment's name contains the number of its block,
@@ -27,6 +27,16 @@ const LISTED: Duration = Duration::from_mins(10);
 /// continues from the end of the previous one. After a restore to an earlier time, the entry says
 /// where that restore stopped instead.
 const NO_TARGET: &str = "no recovery target specified";
+
+/// The state to restore the database to.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub struct Target {
+    pub time: Timestamp,
+    /// The timeline that leads to this time.
+    pub timeline: u32,
+    /// The number of the timeline's last WAL segment in any repository.
+    pub(crate) end: u64,
+}
 
 /// A period to which a repository cannot restore, because WAL is missing.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -46,7 +56,7 @@ struct Listed {
 
 /// All WAL files in a repository: when each path arrived, in seconds since 1970.
 #[derive(Debug, Default)]
-pub(super) struct WalFiles {
+pub(crate) struct WalFiles {
     arrived: BTreeMap<String, i64>,
     /// pgBackRest's arguments that print each history of a timeline, by its path.
     histories: BTreeMap<String, Vec<String>>,
@@ -81,7 +91,7 @@ struct Timeline {
 }
 
 /// Returns a segment's number, independent of its timeline.
-pub(super) fn segment_number(name: &str) -> Option<u64> {
+pub(crate) fn segment_number(name: &str) -> Option<u64> {
     let part = |from, to| u64::from_str_radix(name.get(from..to)?, 16).ok();
     Some(part(8, 16)? * SEGMENTS + part(16, 24)?)
 }
@@ -101,7 +111,7 @@ async fn list(
 }
 
 /// Removes the spare copy of each segment that a former and a new primary have both sent.
-pub(super) async fn remove_spares(
+pub(crate) async fn remove_spares(
     host: &dyn Host,
     stanza: &str,
     options: &[String],
@@ -116,7 +126,7 @@ pub(super) async fn remove_spares(
 impl WalFiles {
     /// Reads the list from a repository. If that has several generations, their WAL continues each
     /// other's, and a path begins with its database's system identifier.
-    pub(super) async fn of(
+    pub(crate) async fn of(
         host: &dyn Host,
         stanza: &str,
         all: &Generations,
@@ -169,7 +179,7 @@ impl WalFiles {
     }
 
     /// Reads only the end of the list for one database, such as `17-1`: from just before a segment.
-    pub(super) async fn since(
+    pub(crate) async fn since(
         host: &dyn Host,
         stanza: &str,
         store: Store,
@@ -223,13 +233,13 @@ impl WalFiles {
     }
 
     /// Returns when the newest segment arrived.
-    pub(super) fn until(&self) -> Option<Timestamp> {
+    pub(crate) fn until(&self) -> Option<Timestamp> {
         let last = self.segments().map(|segment| segment.arrived).max()?;
         Timestamp::from_second(last).ok()
     }
 
     /// Returns the gaps since the first backup, the oldest first.
-    pub(super) fn gaps<'b>(&self, backups: impl Iterator<Item = &'b Entry>) -> Vec<Gap> {
+    pub(crate) fn gaps<'b>(&self, backups: impl Iterator<Item = &'b Entry>) -> Vec<Gap> {
         let backups: Vec<&Entry> = backups.collect();
         let time = |seconds| Timestamp::from_second(seconds).unwrap_or_default();
         let now = now().as_second();

@@ -7,22 +7,17 @@ use ennead_database::superuser::{Request, TypedRequest};
 use ennead_host::{Command, FileWrite, Host};
 use serde::{Deserialize, Deserializer, Serialize};
 
-use super::prove::{self, DATABASES};
-use super::repository::{Source, Target};
-use super::scratch::{ACCOUNT, Restored, Scratch};
-use super::space;
+use super::restore_test::{self, DATABASES};
+use super::scratch_database::{ACCOUNT, Restored, Scratch};
+use super::scratch_space::{self, COPY_DIR, NEWEST_PATH};
+use crate::backup::repository::contents::Source;
+use crate::backup::wal::archive::Target;
 use crate::component::ComponentError;
 use crate::postgres;
 
-/// The copy's directory, in the scratch space.
-pub(super) const DIR: &str = "/var/lib/ennead-scratch/copy";
-
-/// Exists once the copy is complete.
-pub(super) const NEWEST_PATH: &str = "/var/lib/ennead-scratch/copy.newest";
-
 /// The unit that removes the copy, and the timer that starts it after a day.
-pub(super) const END: &str = "ennead-copy-end.service";
-pub(super) const END_LATER: &str = "ennead-copy-end.timer";
+pub(crate) const END: &str = "ennead-copy-end.service";
+pub(crate) const END_LATER: &str = "ennead-copy-end.timer";
 
 /// The copy of a platform's database. A node has at most one.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -54,7 +49,7 @@ impl Copy {
         Self(Scratch {
             stanza: platform.to_owned(),
             version: options.version,
-            dir: DIR.to_owned(),
+            dir: COPY_DIR.to_owned(),
             is_confined: true,
             needs_limits: true,
         })
@@ -81,7 +76,7 @@ impl Copy {
         host.run_ok(&Command::new("systemctl").args(["stop", END])).await?;
         host.run_ok(&Command::new("systemctl").args(["restart", END_LATER])).await?;
         host.remove(NEWEST_PATH.into()).await?;
-        prove::make_way(host).await?;
+        restore_test::make_way(host).await?;
 
         let source = Source { repository: None, skipped };
         let restored = self.0.restore_temporary(host, source, target, database).await;
@@ -113,20 +108,20 @@ impl Copy {
     /// The node does not answer, or a file cannot be removed.
     pub async fn remove(&self, host: &dyn Host) -> Result<(), ComponentError> {
         self.0.end_programs(host).await?;
-        space::close(host, DIR).await?;
+        scratch_space::close(host, COPY_DIR).await?;
         host.run_ok(&Command::new("systemctl").args(["stop", END_LATER])).await?;
         Ok(())
     }
 
     /// Returns a command that succeeds on the node while the copy runs.
     pub fn runs(&self) -> Command {
-        self.0.program("pg_ctl").args(["-D", DIR, "status"])
+        self.0.program("pg_ctl").args(["-D", COPY_DIR, "status"])
     }
 
     /// Returns `psql` for a database of the copy, as a role or else as the superuser.
     pub fn psql(&self, database: &Identifier, role: Option<&Identifier>) -> Command {
         let role = role.map_or(postgres::USER, Identifier::as_str);
-        let psql = self.0.program("psql").args(["--host", DIR, "--dbname", database.as_str()]);
+        let psql = self.0.program("psql").args(["--host", COPY_DIR, "--dbname", database.as_str()]);
         let mut env = Command::new("env");
         if role == postgres::USER {
             env = env.arg("PGOPTIONS=-c search_path=public");
@@ -153,7 +148,7 @@ impl Copy {
     /// Returns the path of its socket, and the account that listens there. Whoever connects can log
     /// in as any role.
     pub fn socket(&self) -> (String, &'static str) {
-        (format!("{DIR}/.s.PGSQL.{}", postgres::PORT), ACCOUNT)
+        (format!("{COPY_DIR}/.s.PGSQL.{}", postgres::PORT), ACCOUNT)
     }
 
     /// Puts off its removal until a day from now.

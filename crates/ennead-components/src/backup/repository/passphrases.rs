@@ -7,7 +7,7 @@ use std::fmt;
 /// The secret that encrypts the repositories.
 pub const PASSPHRASE: &str = "backup-passphrase";
 /// The beginning of the name of a generation's directory; its number follows.
-pub(super) const DIRECTORY_PREFIX: &str = "key-";
+pub(crate) const DIRECTORY_PREFIX: &str = "key-";
 
 /// A value of [`PASSPHRASE`]. `Debug` does not show it.
 #[derive(Clone)]

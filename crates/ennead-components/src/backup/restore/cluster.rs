@@ -30,11 +30,12 @@ use ennead_host::clock::{now, wait_until};
 use ennead_host::{Command, FileWrite, Host, environment};
 use serde::{Deserialize, Serialize};
 
-use super::apply::{IO_TIMEOUT, pgbackrest};
-use super::prove::DATABASES;
-use super::repository::{Source, TRIES, Target, known_databases, newest_wal};
-use super::scratch::{LONG, Restored, Scratch};
-use super::{NAME, failure};
+use super::restore_test::DATABASES;
+use super::scratch_database::{Restored, Scratch};
+use crate::backup::pgbackrest::{IO_TIMEOUT, LONG, pgbackrest};
+use crate::backup::repository::contents::{Source, TRIES, known_databases, newest_wal};
+use crate::backup::wal::archive::Target;
+use crate::backup::{NAME, failure};
 use crate::component::ComponentError;
 use crate::postgres::{PATRONI, USER, data_directory, query, query_in};
 use crate::{ComponentAction, Context, etcd, stall};
@@ -63,7 +64,7 @@ const KEYS: [&str; 7] = ["initialize", "leader", "status", "sync", "history", "f
 
 /// Statements that remove the settings for recovery. With them, a later replica would stop
 /// replaying at the same time.
-const RECOVERY_SETTINGS: &str = include_str!("scripts/reset-recovery.sql");
+const RECOVERY_SETTINGS: &str = include_str!("../scripts/reset-recovery.sql");
 
 /// Disables all subscriptions: their sources no longer have the changes since the restored time, so
 /// they would continue with a gap. This updates the catalog directly, because `ALTER SUBSCRIPTION`
@@ -101,7 +102,7 @@ pub struct Restore {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Report {
     /// What was requested, as [`goal`] returns it.
-    pub(super) to: String,
+    pub(crate) to: String,
     /// The time of the last transaction in the restored database, as PostgreSQL writes it, or an
     /// error. `None` until the restore has ended.
     pub newest: Option<Result<String, String>>,
@@ -128,7 +129,7 @@ async fn drop_kept_wal(host: &dyn Host) -> Result<(), ComponentError> {
     Ok(())
 }
 
-pub(super) async fn start_database(host: &dyn Host) -> Result<bool, ComponentError> {
+pub(crate) async fn start_database(host: &dyn Host) -> Result<bool, ComponentError> {
     host.run_ok(&systemctl("start", PATRONI_UNIT)).await?;
     Ok(true)
 }
@@ -203,7 +204,7 @@ impl Restore {
                 needs_limits: false,
             },
             stanza,
-            repositories: super::repositories(context.fleet, &context.options.backup).len(),
+            repositories: crate::backup::repositories(context.fleet, &context.options.backup).len(),
             data,
             etcd: etcd::DATABASE.client_urls(context),
             target,
@@ -216,7 +217,7 @@ impl Restore {
     }
 
     /// Starts the unit that runs `make`, unless it is already running or has finished this restore.
-    pub(super) async fn begin(
+    pub(crate) async fn begin(
         &self,
         host: &dyn Host,
         make: &(impl ComponentAction + Sync),
@@ -273,7 +274,7 @@ impl Restore {
     }
 
     /// Does the work of [`UNIT`]: creates the restored database and reports the result.
-    pub(super) async fn make(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(crate) async fn make(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         // The old database may be down.
         if let Err(error) = drop_kept_wal(host).await {
             tracing::info!("cannot drop the WAL that is kept for replicas: {error}");
@@ -287,7 +288,7 @@ impl Restore {
 
     /// Fails if the unit did not restore the database. Otherwise, stores the restored database's
     /// system identifier for the other nodes.
-    pub(super) async fn finish(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(crate) async fn finish(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         let what = match report(host).await?.and_then(|report| report.newest) {
             Some(Ok(_)) => None,
             Some(Err(why)) => Some(why),
@@ -411,7 +412,7 @@ impl Restore {
     /// Stops the database of a node that will follow the restored one. Removes its data if that is
     /// from another cluster, because Patroni would refuse it. Otherwise, Patroni rewinds the data
     /// or copies it again.
-    pub(super) async fn stop(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(crate) async fn stop(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         host.run_ok(&systemctl("stop", PATRONI_UNIT)).await?;
 
         let get = self.etcd(&["get", "--print-value-only", &self.key(RESTORED)]);
@@ -429,7 +430,7 @@ impl Restore {
 
     /// Replaces the old database with the restored one, keeps the old data under another name, and
     /// waits until the node is the primary. Patroni must already be stopped on every other node.
-    pub(super) async fn replace(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(crate) async fn replace(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         host.run_ok(&systemctl("stop", PATRONI_UNIT)).await?;
         if host.facts(self.restored.dir.as_str().into()).await?.is_some() {
             let old = format!("{}.before-{}", self.data, now().strftime("%Y%m%dT%H%M%SZ"));
@@ -465,7 +466,7 @@ impl Restore {
     }
 
     /// Removes what a restore left on a node, except for the old data.
-    pub(super) async fn clean_up(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    pub(crate) async fn clean_up(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         host.run(&systemctl("stop", UNIT)).await?;
         self.restored.clear(host).await?;
         Ok(host.remove(REPORT_PATH.into()).await?)

@@ -9,9 +9,9 @@ use crate::component::ComponentError;
 use crate::postgres::USER;
 
 /// Lists the databases whose drop has begun.
-pub(super) const INVALID: &str = "SELECT datname FROM pg_database WHERE datconnlimit = -2";
+pub(crate) const INVALID: &str = "SELECT datname FROM pg_database WHERE datconnlimit = -2";
 /// Finishes those drops.
-pub(super) const DROP_INVALID: &str =
+pub(crate) const DROP_INVALID: &str =
     "SELECT format('DROP DATABASE %I', datname) FROM pg_database WHERE datconnlimit = -2 \\gexec";
 
 /// A position in the WAL, as PostgreSQL writes it: `0/3000148`.
@@ -23,7 +23,7 @@ fn position(text: &str) -> Option<u64> {
 /// Returns the position at which the last `count` drops before `end` began, searching no further
 /// back than the last commit. Recovery that stops there yields the same rows, and still has the
 /// dropped databases. `wal` is the WAL directory of a recovered instance.
-pub(super) async fn beginning(
+pub(crate) async fn beginning(
     host: &dyn Host,
     (bin_dir, wal): (&str, &str),
     end: &str,

@@ -1,45 +1,24 @@
-//! Operations on a repository, on its node.
+//! What a repository holds: lists and verifies its backups, and finds one to restore from.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
 
-use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host};
 use jiff::Timestamp;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
-use super::action::Action;
-use super::apply::{self, IO_TIMEOUT, pgbackrest};
-use super::archive::{Gap, WalFiles, remove_spares};
+use super::disk_or_bucket::Store;
 use super::generations::Generations;
-use super::plan::COPY_CONFIG_PATH;
-use super::store::Store;
-use super::{failure, make};
+use super::info::{Archived, Database, Entry, Repository, Stanza, UNREADABLE, info};
+use crate::backup::failure;
+use crate::backup::pgbackrest::{COPY_CONFIG_PATH, LONG, pgbackrest};
+use crate::backup::wal::archive::{Gap, Target, WalFiles, remove_spares};
 use crate::component::ComponentError;
-use crate::postgres::USER;
-use crate::{ComponentAction as _, stall};
-
-/// Timeout for one backup or one verification of a repository.
-const DEADLINE: Duration = super::scratch::LONG;
-
-/// Timeout for reading the state of all repositories if some do not answer.
-const INFO: Duration = Duration::from_mins(3);
-
-const PAUSE: Duration = Duration::from_secs(1);
-
-/// pgBackRest's code for a repository that it cannot read.
-const UNREADABLE: u32 = 99;
-/// Its code for a repository that has never been set up.
-const MISSING: u32 = 1;
+use crate::stall;
 
 /// How many backups a restore tries: those of a week. The newest may be damaged, or belong to a
 /// state that an earlier restore has undone. An older backup leads to the same time, with more WAL
 /// to replay.
 pub const TRIES: usize = 7;
-
-/// Script that writes pgBackRest's settings without the database nodes that do not answer, and
-/// prints their names.
-const LEAVE_OUT: &str = include_str!("scripts/leave-out.sh");
 
 /// A backup in a repository.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -59,35 +38,25 @@ pub struct Backup {
 
 /// The backup to restore from.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Source {
+pub(crate) struct Source {
     /// The number of the repository; `None` for the node's own.
-    pub(super) repository: Option<usize>,
+    pub(crate) repository: Option<usize>,
     /// How many newer backups to skip.
-    pub(super) skipped: usize,
+    pub(crate) skipped: usize,
 }
 
 /// A backup that can be restored.
 #[derive(Debug)]
-pub(super) struct Found {
-    pub(super) label: String,
+pub(crate) struct Found {
+    pub(crate) label: String,
     /// Size of its database in bytes.
-    pub(super) bytes: u64,
+    pub(crate) bytes: u64,
     /// pgBackRest's options to read its files.
-    pub(super) own: Vec<String>,
+    pub(crate) own: Vec<String>,
     /// The options to restore it, with which its WAL is fetched too.
-    pub(super) with_wal: Vec<String>,
+    pub(crate) with_wal: Vec<String>,
     /// Whether that WAL may be in several generations.
-    pub(super) spans_generations: bool,
-}
-
-/// The state to restore the database to.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub struct Target {
-    pub time: Timestamp,
-    /// The timeline that leads to this time.
-    pub timeline: u32,
-    /// The number of the timeline's last WAL segment in any repository.
-    pub(super) end: u64,
+    pub(crate) spans_generations: bool,
 }
 
 /// What can be restored from a repository.
@@ -101,140 +70,6 @@ pub struct Contents {
     pub gaps: Vec<Gap>,
 }
 
-#[derive(Deserialize)]
-pub(super) struct Stanza {
-    #[serde(default)]
-    archive: Vec<Archived>,
-    pub(super) backup: Vec<Entry>,
-    db: Vec<Database>,
-    repo: Vec<Repository>,
-}
-
-impl Stanza {
-    pub(super) fn is_present_in(&self, key: usize) -> bool {
-        self.repo.iter().any(|it| it.key == key && it.status.code != MISSING)
-    }
-
-    pub(super) fn may_have_backups(&self) -> bool {
-        !self.backup.is_empty() || self.repo.iter().any(|it| it.status.code == UNREADABLE)
-    }
-
-    /// Returns each repository's number, with the number and the system identifier of a database.
-    pub(super) fn databases(&self) -> impl Iterator<Item = (usize, u64, u64)> {
-        self.db.iter().map(|it| (it.repository, it.id, it.system))
-    }
-
-    /// Makes backups name their database by its system identifier: generations number their
-    /// databases independently.
-    fn name_by_system(&mut self) {
-        for Entry { database, .. } in &mut self.backup {
-            let is_its =
-                |it: &&Database| (it.repository, it.id) == (database.repository, database.id);
-            database.id = self.db.iter().find(is_its).map_or(0, |it| it.system);
-        }
-    }
-}
-
-#[derive(Deserialize)]
-struct Repository {
-    #[serde(default)]
-    key: usize,
-    status: Status,
-}
-
-#[derive(Deserialize)]
-struct Status {
-    code: u32,
-    message: String,
-}
-
-/// A database that is registered in a repository.
-#[derive(Debug, Deserialize)]
-pub(super) struct Database {
-    /// Its number in the repository.
-    id: u64,
-    /// The repository's number.
-    #[serde(rename = "repo-key")]
-    pub(super) repository: usize,
-    /// PostgreSQL's system identifier of the cluster.
-    #[serde(rename = "system-id")]
-    pub(super) system: u64,
-}
-
-/// The WAL of one database in a repository.
-#[derive(Deserialize)]
-struct Archived {
-    /// Its directory, for example `17-1`.
-    #[serde(default)]
-    id: String,
-    database: Origin,
-    /// The name of the newest WAL segment.
-    max: Option<String>,
-}
-
-/// A backup in pgBackRest's format.
-#[derive(Deserialize)]
-pub(super) struct Entry {
-    label: String,
-    #[serde(rename = "type")]
-    kind: String,
-    timestamp: Times,
-    info: Sizes,
-    database: Origin,
-    archive: Needed,
-}
-
-/// The first WAL segment that a backup needs.
-#[derive(Deserialize)]
-struct Needed {
-    start: String,
-}
-
-impl Entry {
-    /// Returns the number of its repository in the settings that it was listed with.
-    pub(super) fn key(&self) -> usize {
-        self.database.repository
-    }
-
-    /// Returns whether it belongs to a database in pgBackRest's notation, for example `17-1`.
-    pub(super) fn is_of(&self, database: &str) -> bool {
-        database.rsplit('-').next() == Some(self.database.id.to_string().as_str())
-    }
-
-    /// Returns the name of the first segment that it needs.
-    pub(super) fn first_segment(&self) -> &str {
-        &self.archive.start
-    }
-
-    /// Returns when it ended, in seconds since 1970.
-    pub(super) fn finished(&self) -> i64 {
-        self.timestamp.stop
-    }
-}
-
-#[derive(Deserialize)]
-struct Origin {
-    id: u64,
-    #[serde(rename = "repo-key")]
-    repository: usize,
-}
-
-#[derive(Deserialize)]
-struct Times {
-    stop: i64,
-}
-
-#[derive(Deserialize)]
-struct Sizes {
-    size: u64,
-    repository: Stored,
-}
-
-#[derive(Deserialize)]
-struct Stored {
-    delta: u64,
-}
-
 /// Reads the state of one database, or of all. Only the repository's own node may read all.
 async fn stanzas(
     host: &dyn Host,
@@ -245,20 +80,8 @@ async fn stanzas(
     info(host, stanza.into_iter().chain([store.option()]).collect()).await
 }
 
-pub(super) async fn info(
-    host: &dyn Host,
-    options: Vec<String>,
-) -> Result<Vec<Stanza>, ComponentError> {
-    let info = Command::new("pgbackrest").args(options).args([IO_TIMEOUT, "--output=json", "info"]);
-    let info = info.user(USER).deadline(INFO);
-
-    // pgBackRest's messages contain newlines, which JSON does not allow.
-    let output = host.run_ok(&info).await?.stdout_text().replace(char::is_control, " ");
-    serde_json::from_str(&output).map_err(|error| failure(format!("`{info}` answered {error}")))
-}
-
 /// Returns all databases with backups or WAL in the repositories of a node's settings.
-pub(super) async fn known_databases(
+pub(crate) async fn known_databases(
     host: &dyn Host,
     stanza: &str,
 ) -> Result<Vec<Database>, ComponentError> {
@@ -271,7 +94,7 @@ pub(super) async fn known_databases(
 
 /// Returns the newest WAL in each repository of a node's settings, by the repository's number: the
 /// generation, the database's number in it, and the name of its last segment.
-pub(super) async fn newest_wal(
+pub(crate) async fn newest_wal(
     host: &dyn Host,
     stanza: &str,
 ) -> Result<BTreeMap<usize, (u32, u64, String)>, ComponentError> {
@@ -288,7 +111,7 @@ pub(super) async fn newest_wal(
 
 /// Returns the name of the newest WAL segment of a cluster, in one of the repositories of a
 /// database node. `system` is the cluster's system identifier.
-pub(super) async fn newest_segment(
+pub(crate) async fn newest_segment(
     host: &dyn Host,
     stanza: &str,
     repository: usize,
@@ -310,7 +133,7 @@ pub(super) async fn newest_segment(
 ///
 /// # Errors
 /// No repository can be read, for example with a wrong passphrase.
-pub(super) async fn find(
+pub(crate) async fn find(
     host: &dyn Host,
     stanza: &str,
     source: Source,
@@ -377,7 +200,7 @@ pub async fn all_backups(host: &dyn Host) -> Result<Vec<Backup>, ComponentError>
 }
 
 /// Returns whether the repository that pgBackRest's options select has a readable backup.
-pub(super) async fn has_backup(
+pub(crate) async fn has_backup(
     host: &dyn Host,
     stanza: &str,
     options: [&str; 2],
@@ -413,7 +236,7 @@ pub async fn contents(
 }
 
 /// Returns the backups with the current passphrase in a repository of the node, the oldest first.
-pub(super) async fn backups_in(
+pub(crate) async fn backups_in(
     host: &dyn Host,
     stanza: &str,
     store: Store,
@@ -423,7 +246,7 @@ pub(super) async fn backups_in(
 
 /// Returns when the newest backup with the current passphrase ended, and whether WAL is missing
 /// since. Unlike [`contents`], it does not list the WAL of earlier backups.
-pub(super) async fn newest(
+pub(crate) async fn newest(
     host: &dyn Host,
     stanza: &str,
     store: Store,
@@ -440,58 +263,6 @@ pub(super) async fn newest(
         has_gap |= files.gaps(entries()).iter().any(|gap| gap.until.is_none());
     }
     Ok((Some(Timestamp::from_second(newest.finished()).unwrap_or_default()), has_gap))
-}
-
-/// Removes database nodes that do not answer from pgBackRest's settings for the next [`back_up`]:
-/// it would wait minutes for each. Returns their names.
-///
-/// # Errors
-/// The node does not answer.
-pub async fn leave_out_silent(
-    host: &dyn Host,
-    store: Store,
-) -> Result<Vec<String>, ComponentError> {
-    let leave_out = ["-c", LEAVE_OUT, "sh", store.config(), store.reachable_config()];
-    let output = host.run_ok(&Command::new("sh").args(leave_out)).await?.stdout_text();
-    Ok(output.lines().map(str::to_owned).collect())
-}
-
-/// Makes a full or a differential backup into the repository on the node's disk, with the settings
-/// that [`leave_out_silent`] has written. Waits for a backup that is already running.
-///
-/// # Errors
-/// pgBackRest's error message.
-pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), ComponentError> {
-    if full {
-        // The repository may belong to another database, from an earlier platform with the same
-        // name.
-        apply::adopt(host, stanza, Store::Disk).await?;
-    }
-
-    let kind = if full { "full" } else { "diff" };
-    let result = wait_until(DEADLINE, PAUSE, || async {
-        match make::run(host, stanza, Store::Disk.reachable_config(), kind).await {
-            Err(error) if make::is_locked(&error) => Err(error.to_string()),
-            result => Ok(result),
-        }
-    });
-    Ok(result.await.map_err(|late| failure(late.to_string()))??)
-}
-
-/// Like [`back_up`], into the bucket. The node must have this version of ennead. It does the work
-/// in a unit, which keeps the bucket's lease even if the connection is lost.
-///
-/// # Errors
-/// pgBackRest's error message.
-pub async fn back_up_to_bucket(
-    host: &dyn Host,
-    stanza: &str,
-    full: bool,
-) -> Result<(), ComponentError> {
-    let action = Action::BackUpToBucket { stanza: stanza.to_owned(), full };
-    let run = Command::new("systemd-run").args(["--quiet", "--collect", "--wait", "--pipe"]);
-    host.run_ok(&run.args(action.argv("/usr/local/bin/ennead")).deadline(DEADLINE)).await?;
-    Ok(())
 }
 
 /// Reads one of the node's repositories completely and verifies its checksums. Returns one line for
@@ -519,7 +290,7 @@ async fn verify_generation(
     options: Vec<String>,
 ) -> Result<Vec<String>, ComponentError> {
     let command = pgbackrest(stanza).args(options).args(["--output=text", "--verbose", "verify"]);
-    let output = stall::run_ok(host, &command.clone().deadline(DEADLINE)).await?.stdout_text();
+    let output = stall::run_ok(host, &command.clone().deadline(LONG)).await?.stdout_text();
 
     let mut lines = output.lines().map(str::trim).skip_while(|line| !line.starts_with("status:"));
     match lines.next() {

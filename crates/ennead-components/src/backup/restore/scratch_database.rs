@@ -12,30 +12,30 @@ use ennead_host::clock::{Stopwatch, wait_until};
 use ennead_host::{Command, Host};
 use serde::{Deserialize, Serialize};
 
-use super::apply::pgbackrest;
-use super::archive::segment_number;
-use super::repository::{Source, Target, find};
-use super::selection::{LeftOut, Selection, TOLERATE_EMPTY_PAGES};
-use super::{dropped, failure, space};
+use super::one_database::{LeftOut, Selection, TOLERATE_EMPTY_PAGES};
+use super::scratch_space;
+use crate::backup::failure;
+use crate::backup::pgbackrest::{LONG, pgbackrest};
+use crate::backup::repository::contents::{Source, find};
+use crate::backup::wal::archive::{Target, segment_number};
+use crate::backup::wal::drop_database;
 use crate::component::ComponentError;
 use crate::limits::limited;
 use crate::postgres::{OWN_FUNCTIONS_ONLY, USER, data_directory};
 use crate::stall::{self, Job, STALLED};
 
-/// Timeout for copying a backup, and for replaying the WAL after it.
-pub(super) const LONG: Duration = Duration::from_secs(crate::COPY_DEADLINE_S as u64);
 /// Initial pause between checks.
 const PAUSE: Duration = Duration::from_millis(250);
 /// A copy's share of the node's memory. The unit of the restore test has the same.
 const MEMORY_PERCENT: u8 = 25;
 
-const START: &str = include_str!("scripts/start-scratch.sh");
+const START: &str = include_str!("../scripts/start-scratch.sh");
 
 /// The account that runs restored databases while they are read. It has no access to the
 /// repositories or their keys.
-pub(super) const ACCOUNT: &str = "ennead-scratch";
+pub(crate) const ACCOUNT: &str = "ennead-scratch";
 /// The parent directory of those databases. It belongs to root.
-pub(super) const HOME: &str = "/var/lib/ennead-scratch";
+pub(crate) const HOME: &str = "/var/lib/ennead-scratch";
 
 /// PostgreSQL's message if no transaction was committed after the requested time.
 const NO_LATER_COMMIT: &str = "recovery ended before configured recovery target was reached";
@@ -43,27 +43,27 @@ const NO_LATER_COMMIT: &str = "recovery ended before configured recovery target 
 /// Where to restore a database, and with which binaries.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[expect(clippy::unsafe_derive_deserialize, reason = "only `tokio::select!` has unsafe code")]
-pub(super) struct Scratch {
-    pub(super) stanza: String,
+pub(crate) struct Scratch {
+    pub(crate) stanza: String,
     /// PostgreSQL's major version.
-    pub(super) version: u32,
-    pub(super) dir: String,
+    pub(crate) version: u32,
+    pub(crate) dir: String,
     /// Whether it runs as [`ACCOUNT`] once it is restored.
     #[serde(skip)]
-    pub(super) is_confined: bool,
+    pub(crate) is_confined: bool,
     /// Whether it then gets limits of its own, because no unit with limits starts it.
     #[serde(skip)]
-    pub(super) needs_limits: bool,
+    pub(crate) needs_limits: bool,
 }
 
 /// How a restore went.
 #[derive(Debug, Clone)]
-pub(super) struct Restored {
+pub(crate) struct Restored {
     /// How long it took to copy the backup, and to replay the WAL after it.
-    pub(super) copy: Duration,
-    pub(super) replay: Duration,
+    pub(crate) copy: Duration,
+    pub(crate) replay: Duration,
     /// The time of its last transaction, for display.
-    pub(super) newest: String,
+    pub(crate) newest: String,
 }
 
 /// Where recovery stops.
@@ -77,7 +77,7 @@ enum Stop<'a> {
 
 impl Scratch {
     /// Returns the command for a PostgreSQL binary of this database's version.
-    pub(super) fn program(&self, name: &str) -> Command {
+    pub(crate) fn program(&self, name: &str) -> Command {
         let program = Command::new(format!("{}/{name}", self.bin_dir()));
         program.user(self.account()).env("PGUSER", USER)
     }
@@ -102,7 +102,7 @@ impl Scratch {
     }
 
     /// Returns the command that runs fixed SQL in one of its databases.
-    pub(super) fn query(&self, database: &str, sql: &'static str) -> Command {
+    pub(crate) fn query(&self, database: &str, sql: &'static str) -> Command {
         let command = self.program("psql").args(["--no-psqlrc", "--quiet", "--tuples-only"]);
         let command = command.args(["--no-align", "--set", "ON_ERROR_STOP=1", "--host"]);
         let command = command.arg(&self.dir).stdin(sql);
@@ -111,13 +111,13 @@ impl Scratch {
     }
 
     /// Returns the command that runs a request as its superuser.
-    pub(super) fn request(&self, request: &Request) -> Command {
+    pub(crate) fn request(&self, request: &Request) -> Command {
         request.command(&self.dir).user(self.account())
     }
 
     /// Restores a backup and recovers to a time, or to the end of the repository's WAL. Returns
     /// `None` if no backup is old enough, or all have been skipped.
-    pub(super) async fn restore(
+    pub(crate) async fn restore(
         &self,
         host: &dyn Host,
         source: Source,
@@ -128,7 +128,7 @@ impl Scratch {
 
     /// Like [`Scratch::restore`], for a test or a copy: into the encrypted scratch space, and
     /// confined afterwards. With a `database`, the backup's other databases are not unpacked.
-    pub(super) async fn restore_temporary(
+    pub(crate) async fn restore_temporary(
         &self,
         host: &dyn Host,
         source: Source,
@@ -137,7 +137,7 @@ impl Scratch {
     ) -> Result<Option<Restored>, ComponentError> {
         self.refuse_tablespaces(host).await?;
         self.end_programs(host).await?;
-        space::open(host, &self.dir).await?;
+        scratch_space::open(host, &self.dir).await?;
 
         let restore = async {
             match database {
@@ -147,7 +147,7 @@ impl Scratch {
         };
         let restored = tokio::select! {
             restored = Box::pin(restore) => restored?,
-            error = Box::pin(space::until_full(host, &self.dir)) => {
+            error = Box::pin(scratch_space::until_full(host, &self.dir)) => {
                 self.clear(host).await?;
                 return Err(error);
             }
@@ -184,7 +184,7 @@ impl Scratch {
             let Some(mut restored) = restored else { return Ok(None) };
 
             let Some(origin) = selection.missing_origin(host, &unconfined).await? else {
-                unconfined.query_text(host, include_str!("scripts/drop-left-out.sql")).await?;
+                unconfined.query_text(host, include_str!("../scripts/drop-left-out.sql")).await?;
                 restored.newest = format!("{}; only {name} was unpacked", restored.newest);
                 return Ok(Some(restored));
             };
@@ -210,11 +210,11 @@ impl Scratch {
             return Ok(None);
         };
 
-        let invalid = unconfined.query_text(host, dropped::INVALID).await?.lines().count();
+        let invalid = unconfined.query_text(host, drop_database::INVALID).await?.lines().count();
         if invalid > 0 {
             let end = unconfined.query_text(host, "SELECT pg_last_wal_replay_lsn()").await?;
             let dirs = (&*self.bin_dir(), &*format!("{}/pg_wal", self.dir));
-            if let Some(position) = dropped::beginning(host, dirs, &end, invalid).await? {
+            if let Some(position) = drop_database::beginning(host, dirs, &end, invalid).await? {
                 self.clear(host).await?;
                 let again = unconfined
                     .copy_and_replay(host, source, target, Stop::Before(&position), selection)
@@ -225,9 +225,10 @@ impl Scratch {
         }
 
         // These drops had begun by the target time, and their databases can no longer be read.
-        let invalid = unconfined.query_text(host, dropped::INVALID).await?.replace('\n', ", ");
+        let invalid =
+            unconfined.query_text(host, drop_database::INVALID).await?.replace('\n', ", ");
         if !invalid.is_empty() {
-            unconfined.query_text(host, dropped::DROP_INVALID).await?;
+            unconfined.query_text(host, drop_database::DROP_INVALID).await?;
             restored.newest = format!(
                 "{}; these databases are missing, because they were being dropped at that time: \
                  {invalid}",
@@ -238,7 +239,7 @@ impl Scratch {
         Ok(Some(restored))
     }
 
-    pub(super) async fn query_text(
+    pub(crate) async fn query_text(
         &self,
         host: &dyn Host,
         sql: &'static str,
@@ -253,12 +254,12 @@ impl Scratch {
         // pgBackRest may still fetch WAL in advance.
         self.end_programs(host).await?;
         self.start_confined(host).await?;
-        host.run_ok(&self.query("postgres", include_str!("scripts/unlimit.sql"))).await?;
+        host.run_ok(&self.query("postgres", include_str!("../scripts/unlimit.sql"))).await?;
         Ok(())
     }
 
     /// Ends all sessions of a confined database, whatever they do, and starts it again.
-    pub(super) async fn restart(&self, host: &dyn Host) -> Result<(), ComponentError> {
+    pub(crate) async fn restart(&self, host: &dyn Host) -> Result<(), ComponentError> {
         // Fails if it has died, which is fine.
         host.run(&self.pg_ctl(&["-s", "-w", "-m", "immediate", "stop"]).deadline(LONG)).await?;
         self.while_replaying(host, async {
@@ -280,7 +281,7 @@ impl Scratch {
     }
 
     async fn start_confined(&self, host: &dyn Host) -> Result<(), ComponentError> {
-        let confine = Command::new("sh").args(["-c", include_str!("scripts/confine.sh"), "sh"]);
+        let confine = Command::new("sh").args(["-c", include_str!("../scripts/confine.sh"), "sh"]);
         let mut confine = confine.args([ACCOUNT, &self.dir, START, &self.bin_dir()]);
         if self.needs_limits {
             confine = limited("A copy of the database", MEMORY_PERCENT, confine);
@@ -308,7 +309,8 @@ impl Scratch {
             None => LeftOut::default(),
         };
         host.make_directory(self.dir.as_str().into(), USER, USER, 0o700).await?;
-        space::require(host, &self.dir, backup.bytes.saturating_sub(left_out.bytes)).await?;
+        scratch_space::require(host, &self.dir, backup.bytes.saturating_sub(left_out.bytes))
+            .await?;
 
         let watch = Stopwatch::start();
         let mut restore = self
@@ -373,7 +375,7 @@ impl Scratch {
     /// spool, and others may run on the node. As options, these would reach `archive-get`, which
     /// refuses a spool that it does not need.
     fn apart(&self, command: Command) -> Command {
-        if !space::DIRS.contains(&self.dir.as_str()) {
+        if !scratch_space::DIRS.contains(&self.dir.as_str()) {
             return command;
         }
         let spool = format!("{}/ennead-spool", self.dir);
@@ -425,7 +427,7 @@ impl Scratch {
         }
     }
 
-    pub(super) fn log_path(&self) -> String {
+    pub(crate) fn log_path(&self) -> String {
         format!("{}/restore.log", self.dir)
     }
 
@@ -446,7 +448,7 @@ impl Scratch {
     }
 
     /// Stops the database, but keeps its directory.
-    pub(super) async fn stop(&self, host: &dyn Host) -> Result<(), ComponentError> {
+    pub(crate) async fn stop(&self, host: &dyn Host) -> Result<(), ComponentError> {
         let stop =
             self.pg_ctl(&["-s", "-w", "-t", &LONG.as_secs().to_string(), "-m", "fast", "stop"]);
         Job::replay(&self.dir).report(host, host.run_ok(&stop.deadline(LONG))).await?;
@@ -454,7 +456,7 @@ impl Scratch {
     }
 
     /// Ends whatever runs in the directory.
-    pub(super) async fn end_programs(&self, host: &dyn Host) -> Result<(), ComponentError> {
+    pub(crate) async fn end_programs(&self, host: &dyn Host) -> Result<(), ComponentError> {
         // Only as the directory's owner, who could name any process in the server's PID file.
         let owner = host.facts(self.dir.as_str().into()).await?.map(|facts| facts.owner);
         let server = Self { is_confined: owner.as_deref() == Some(ACCOUNT), ..self.clone() };
@@ -472,7 +474,7 @@ impl Scratch {
 
     /// Removes the database, or what an earlier attempt left of it. The scratch space must be open,
     /// and stays so.
-    pub(super) async fn clear(&self, host: &dyn Host) -> Result<(), ComponentError> {
+    pub(crate) async fn clear(&self, host: &dyn Host) -> Result<(), ComponentError> {
         self.end_programs(host).await?;
 
         let remove = if self.is_confined {

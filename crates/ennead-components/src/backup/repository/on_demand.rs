@@ -1,0 +1,54 @@
+//! The backups that an operator asks for, with `ennead backup create`.
+
+use std::time::Duration;
+
+use ennead_host::clock::wait_until;
+use ennead_host::{Command, Host};
+
+use super::disk_or_bucket::Store;
+use super::{run_backup, setup};
+use crate::ComponentAction as _;
+use crate::backup::action::Action;
+use crate::backup::failure;
+use crate::backup::pgbackrest::LONG;
+use crate::component::ComponentError;
+
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Makes a full or a differential backup into the repository on the node's disk, with the settings
+/// that `leave_out_silent` has written. Waits for a backup that is already running.
+///
+/// # Errors
+/// pgBackRest's error message.
+pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), ComponentError> {
+    if full {
+        // The repository may belong to another database, from an earlier platform with the same
+        // name.
+        setup::adopt(host, stanza, Store::Disk).await?;
+    }
+
+    let kind = if full { "full" } else { "diff" };
+    let result = wait_until(LONG, PAUSE, || async {
+        match run_backup::run(host, stanza, Store::Disk.reachable_config(), kind).await {
+            Err(error) if run_backup::is_locked(&error) => Err(error.to_string()),
+            result => Ok(result),
+        }
+    });
+    Ok(result.await.map_err(|late| failure(late.to_string()))??)
+}
+
+/// Like [`back_up`], into the bucket. The node must have this version of ennead. It does the work
+/// in a unit, which keeps the bucket's lease even if the connection is lost.
+///
+/// # Errors
+/// pgBackRest's error message.
+pub async fn back_up_to_bucket(
+    host: &dyn Host,
+    stanza: &str,
+    full: bool,
+) -> Result<(), ComponentError> {
+    let action = Action::BackUpToBucket { stanza: stanza.to_owned(), full };
+    let run = Command::new("systemd-run").args(["--quiet", "--collect", "--wait", "--pipe"]);
+    host.run_ok(&run.args(action.argv("/usr/local/bin/ennead")).deadline(LONG)).await?;
+    Ok(())
+}
