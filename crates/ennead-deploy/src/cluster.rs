@@ -9,7 +9,7 @@ use ennead_components::kubernetes::api::{Api, Selector, Write};
 use ennead_components::kubernetes::client::{ApiError, Client};
 use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
 use ennead_components::kubernetes::finishing::{Hurry, hurry};
-use ennead_components::kubernetes::shell::{self, IN_CONTAINER, ProbeResult};
+use ennead_components::kubernetes::shell::IN_CONTAINER;
 use ennead_components::kubernetes::{self, drain, kubectl, uncordon};
 use ennead_host::clock::{Stopwatch, timeout, wait_closely, wait_until};
 use ennead_host::{Command, Host, LocalHost, files};
@@ -25,6 +25,7 @@ use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use super::activity::Activity;
+use super::app_objects::probes::{self, ProbeResult};
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects, Pod};
 use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_deployment};
@@ -461,7 +462,7 @@ impl Cluster {
             }
             PodState::Runs { probe } if probe.is_empty() => (Outlook::Progressing, why),
             PodState::Runs { probe } => {
-                let probe = shell::report(probe);
+                let probe = probes::report(probe);
                 let output =
                     self.kubectl(&[&["exec", &wait.pod, "--"], probe.as_slice()].concat()).await;
                 let output = output.unwrap_or_default();

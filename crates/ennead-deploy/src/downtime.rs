@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::{PULL, Release};
 use ennead_host::clock::Stopwatch;
 use ennead_terminal::error::CommandError;
 
+use super::app_objects::{PULL, Release};
 use super::cluster::{Awaited, Cluster};
 use super::objects::prelude::*;
 use super::objects::{Job, Kind, Objects, Pod};

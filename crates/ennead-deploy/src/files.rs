@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use camino::Utf8Path;
-use ennead_components::kubernetes::apps::file_key;
 use ennead_host::files;
 use ennead_model::App;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 
+use super::app_objects::file_key;
 use super::credentials::Credentials;
 
 /// Size limit for all files of an application. Kubernetes records what was applied in an annotation

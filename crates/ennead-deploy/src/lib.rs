@@ -5,6 +5,7 @@
 //! through `deploy_keys/` for those who have no vault.
 
 mod activity;
+pub mod app_objects;
 mod balancers;
 mod bucket;
 mod build_paths;

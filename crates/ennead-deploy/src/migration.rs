@@ -9,8 +9,8 @@ use std::future::pending;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ennead_components::kubernetes::apps::{self, Release};
-use ennead_components::kubernetes::manifest::{Item, Manifest, annotate};
+use ennead_components::kubernetes::apps;
+use ennead_components::kubernetes::objects::annotate;
 use ennead_host::{clock, one_line};
 use ennead_model::{AppName, sha256_hex};
 use ennead_node::migration::{Request, Task};
@@ -19,6 +19,8 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use serde_json::json;
 
+use super::app_objects::manifest::{Item, Manifest};
+use super::app_objects::{self, Release};
 use super::cluster::{Awaited, Cluster, Failure, agent};
 use super::objects::prelude::*;
 use super::objects::{Job, Kind, Objects};
@@ -60,7 +62,7 @@ enum Stop {
 /// Returns whether a release needs no migration. Returns `None` unless its database, if it has one,
 /// admits its replicas and its migrations, and has its extensions.
 pub(super) async fn is_done(cluster: &Cluster, release: &Release<'_>) -> Option<bool> {
-    let (app, job) = (release.app, apps::migration(release));
+    let (app, job) = (release.app, app_objects::migration(release));
     // Nobody knows whether another database has been restored.
     let Some(database) = &app.database else { return Some(job.is_none()) };
     url_of(release)?;
@@ -76,7 +78,7 @@ pub(super) async fn is_done(cluster: &Cluster, release: &Release<'_>) -> Option<
 /// Returns the migration's URL; `None` unless the database is the platform's.
 fn url_of(release: &Release<'_>) -> Option<String> {
     let has_own_url = release.app.secrets.iter().any(|name| name == apps::DIRECT_URL);
-    apps::migration_url(release).filter(|_| !has_own_url)
+    app_objects::migration_url(release).filter(|_| !has_own_url)
 }
 
 /// Returns a digest of a migration's image, command and settings. Its password keeps anybody from
@@ -98,7 +100,7 @@ pub(super) async fn migrate(
     is_forced: bool,
 ) -> Result<(), CommandError> {
     let (app, url) = (release.app, url_of(release));
-    let Some(job) = &apps::migration(release) else { return Ok(()) };
+    let Some(job) = &app_objects::migration(release) else { return Ok(()) };
     let migration = Migration {
         cluster,
         app: &app.name,

@@ -36,11 +36,11 @@ pub(super) fn refuse_to_move(fleet: &Fleet, services: &[Service]) -> Result<(), 
 
 #[cfg(test)]
 mod tests {
-    use ennead_components::kubernetes::apps::service;
     use ennead_model::Catalogue;
     use ennead_spec::parse_spec;
 
     use super::*;
+    use crate::app_objects::service;
 
     /// Returns a fleet with applications of these names and further keys.
     fn fleet(apps: &[(&str, &str)]) -> Fleet {

@@ -4,8 +4,7 @@
 use std::time::Duration;
 
 use ennead_components::kubernetes::api::Write;
-use ennead_components::kubernetes::apps::{run_prefix, verbatim};
-use ennead_components::kubernetes::manifest::{self, Item, labelled, once, words};
+use ennead_components::kubernetes::apps::run_prefix;
 use ennead_components::kubernetes::{kubectl, shell};
 use ennead_host::{Command, clock};
 use ennead_model::{AppName, PersonName, sha256_hex};
@@ -16,6 +15,8 @@ use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::app_objects::manifest::{self, Item, labelled, once, words};
+use super::app_objects::verbatim;
 use super::cluster::{Awaited, Cluster, Failure};
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects, RunState, Template};

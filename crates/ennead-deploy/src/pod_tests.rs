@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::kubernetes::apps::{self, Origin, Release};
+use ennead_components::kubernetes::apps::Origin;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use super::app_objects::{self, Release};
 use super::listing::listed;
 use super::objects::{Kind, Objects};
 use super::rollout::{Rollout, of_job};
@@ -31,11 +32,13 @@ fn whatever_runs_an_applications_code_has_an_init() {
         text.contains(r#""/ennead/init""#) && text.contains("/usr/bin/tini-static")
     };
 
-    assert!(has_init(objects("", apps::deployment)));
-    assert!(has_init(objects("schedule = \"0 3 * * *\"", apps::manifest)));
-    assert!(has_init(objects("migrate = \"up\"", |it| apps::migration(it).unwrap())));
+    assert!(has_init(objects("", app_objects::deployment)));
+    assert!(has_init(objects("schedule = \"0 3 * * *\"", app_objects::manifest)));
+    assert!(has_init(objects("migrate = \"up\"", |it| app_objects::migration(it).unwrap())));
     // An image can put its own binary at the init's path, which a pull must not run.
-    assert!(!objects("", |it| apps::pull_jobs(it, &["a1"])).to_string().contains("/ennead/init"));
+    assert!(
+        !objects("", |it| app_objects::pull_jobs(it, &["a1"])).to_string().contains("/ennead/init")
+    );
 }
 
 #[test]
@@ -43,9 +46,9 @@ fn all_pods_of_an_application_without_tls_are_marked_and_no_others() {
     for tls in [true, false] {
         let keys = format!("database = \"shop\"\ndatabase_tls = {tls}\nmigrate = \"up\"\n");
         for made in [
-            objects(&keys, apps::deployment),
-            objects(&keys, |it| apps::migration(it).unwrap()),
-            objects(&format!("{keys}schedule = \"0 3 * * *\""), apps::manifest),
+            objects(&keys, app_objects::deployment),
+            objects(&keys, |it| app_objects::migration(it).unwrap()),
+            objects(&format!("{keys}schedule = \"0 3 * * *\""), app_objects::manifest),
         ] {
             assert_eq!(made.to_string().contains(r#""/ennead/no-database-tls""#), !tls);
         }
@@ -55,7 +58,7 @@ fn all_pods_of_an_application_without_tls_are_marked_and_no_others() {
 #[test]
 fn a_run_starts_once_unless_the_spec_asks_for_retries() {
     let retries = |keys: &str| {
-        let manifest = objects(&format!("schedule = \"0 3 * * *\"\n{keys}"), apps::manifest);
+        let manifest = objects(&format!("schedule = \"0 3 * * *\"\n{keys}"), app_objects::manifest);
         manifest["items"][1]["spec"]["jobTemplate"]["spec"]["backoffLimit"].as_u64()
     };
     assert_eq!(["", "retries = 2"].map(retries), [Some(0), Some(2)]);
@@ -105,7 +108,7 @@ fn the_list_shows_the_run_that_goes_on_or_else_the_newest() {
 fn a_replica_gets_its_time_to_stop_unless_it_hangs() {
     let spec = crate::tests::spec("stop_seconds = 3600");
     let settings = crate::tests::settings_of(&spec.fleet.apps["shop"]);
-    let deployment = json!(apps::deployment(&settings.release("shop", Origin::default())));
+    let deployment = json!(app_objects::deployment(&settings.release("shop", Origin::default())));
 
     let pod = &deployment["spec"]["template"]["spec"];
     assert_eq!(pod["terminationGracePeriodSeconds"], 3603);
@@ -120,7 +123,7 @@ fn other_applications_reach_port_80_and_the_own_port() {
         ("port = 8000\nports = [8000]", json!([80, 8000])),
     ] {
         let spec = crate::testing::spec(&format!("[apps.shop]\nimage = \"shop\"\n{keys}"));
-        let service = json!(apps::service(&spec.fleet.apps["shop"]));
+        let service = json!(app_objects::service(&spec.fleet.apps["shop"]));
         let ports = service["spec"]["ports"].as_array().unwrap().iter();
         assert_eq!(ports.map(|it| it["port"].clone()).collect::<Value>(), expected);
     }

@@ -2,8 +2,8 @@
 //! it fails.
 
 use ennead_components::kubernetes::api::Write;
-use ennead_components::kubernetes::apps::{self, Origin, Release};
-use ennead_components::kubernetes::manifest::{Item, annotate};
+use ennead_components::kubernetes::apps::Origin;
+use ennead_components::kubernetes::objects::annotate;
 use ennead_model::sha256_hex;
 use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
@@ -12,6 +12,8 @@ use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::app_objects::manifest::Item;
+use super::app_objects::{self, Release};
 use super::cluster::Cluster;
 use super::downtime::{Downtime, is_up, wait_for_image};
 use super::migration::migrate;
@@ -70,7 +72,7 @@ pub(super) async fn roll_out(
 
     let kinds = [Kind::Deployment, Kind::ReplicaSet, Kind::Service, Kind::CronJob];
     let objects = cluster.get(&kinds, &format!("app={name}")).await?;
-    let mut manifest = apps::manifest(release);
+    let mut manifest = app_objects::manifest(release);
     for item in &mut manifest.items {
         if let Item::CronJob(cron_job) = item {
             set_fingerprint(&mut cron_job.metadata, release, objects.cron_jobs.first());
@@ -96,7 +98,7 @@ pub(super) async fn roll_out(
     }
 
     // Only now do all replicas have the port that the service uses.
-    let service = apps::service(app).map(|service| json!(service));
+    let service = app_objects::service(app).map(|service| json!(service));
     match service {
         Some(service) => cluster.apply(&service).await?,
         None if objects.services.is_empty() => {}
@@ -124,7 +126,7 @@ async fn pull_everywhere(cluster: &Cluster, release: &Release<'_>) -> Result<(),
     if workers.is_empty() {
         return Ok(());
     }
-    cluster.write(Write::Create, &json!(apps::pull_jobs(release, &workers))).await
+    cluster.write(Write::Create, &json!(app_objects::pull_jobs(release, &workers))).await
 }
 
 /// Returns the schedulable workers among `objects` that should pull a release's image.
@@ -158,9 +160,9 @@ fn fingerprint(release: &Release<'_>, generation: i64) -> String {
         Release { version: String::new(), origin: Origin::default(), ..release.clone() };
     // As a `Value`, it has sorted keys, whatever the order of its type's fields.
     let object = if release.app.schedule.is_some() {
-        json!(apps::manifest(&anonymous))
+        json!(app_objects::manifest(&anonymous))
     } else {
-        json!(apps::deployment(&anonymous))
+        json!(app_objects::deployment(&anonymous))
     };
     sha256_hex(format!("{generation} {} {object}", release.authorities))
 }
@@ -173,7 +175,7 @@ fn set_fingerprint(object: &mut ObjectMeta, release: &Release<'_>, live: Option<
 
 /// Returns the deployment that replaces the one in `objects`, as it is sent.
 fn next_deployment(release: &Release<'_>, objects: &Objects, waves: Waves) -> Value {
-    let mut deployment = apps::deployment(release);
+    let mut deployment = app_objects::deployment(release);
     set_fingerprint(&mut deployment.metadata, release, objects.deployments.first());
 
     // Not part of the fingerprint: room on the workers is no reason to replace replicas.

@@ -6,9 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::kubernetes::api::Write;
-use ennead_components::kubernetes::apps::file_key;
 use ennead_components::kubernetes::database_tls::SWITCHES;
-use ennead_components::kubernetes::manifest::{self, Item, Manifest};
 use ennead_components::kubernetes::variables::COPY_PREFIX;
 use ennead_components::leaf::CA_PATH;
 use ennead_model::{App, AppName, sha256_hex};
@@ -16,6 +14,8 @@ use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
 use serde_json::json;
 
+use super::app_objects::file_key;
+use super::app_objects::manifest::{self, Item, Manifest};
 use super::cluster::Cluster;
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects, Template};

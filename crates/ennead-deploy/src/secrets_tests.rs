@@ -4,12 +4,13 @@ use std::sync::{Arc, Mutex};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use ennead_components::kubernetes::apps::{Origin, Release};
+use ennead_components::kubernetes::apps::Origin;
 use ennead_host::FakeHost;
 use ennead_host::fake::{Ran, output};
 use serde_json::Value;
 
 use super::*;
+use crate::app_objects::Release;
 use crate::release::{IfUnchanged, roll_out};
 use crate::tests::{cluster, listing};
 use crate::versions::Versions;

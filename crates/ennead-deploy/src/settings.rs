@@ -3,8 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::kubernetes::apps::{self, Origin, Release};
-use ennead_components::kubernetes::manifest::{app_labels, labelled};
+use ennead_components::kubernetes::apps::Origin;
 use ennead_host::clock;
 use ennead_model::{App, AppName, Home};
 use ennead_terminal::error::CommandError;
@@ -13,6 +12,8 @@ use k8s_openapi::api::core::v1::Secret;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::app_objects::manifest::{app_labels, labelled};
+use super::app_objects::{self, Release};
 use super::cluster::Cluster;
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects};
@@ -33,7 +34,7 @@ pub(crate) struct Settings {
 impl Settings {
     /// Returns the version that runs an image with these settings.
     pub(super) fn release<'a>(&'a self, image: &'a str, origin: Origin) -> Release<'a> {
-        let version = apps::version_at(clock::now());
+        let version = app_objects::version_at(clock::now());
         let (host, secrets) = (self.host.clone(), self.secrets.clone());
         let (app, home, authorities) = (&self.app, self.home.as_ref(), &self.authorities);
         Release { app, image, version, origin, host, home, authorities, secrets }

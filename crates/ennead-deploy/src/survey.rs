@@ -10,7 +10,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::home::LOCK_PATH;
 use ennead_components::kubernetes::api::{Selector, items};
-use ennead_components::kubernetes::apps::{self, Release};
 use ennead_components::registry::PORT;
 use ennead_host::{clock, files};
 use ennead_model::{AppName, Node, components};
@@ -23,6 +22,7 @@ use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::app_objects::{self, Release};
 use crate::cluster::{Cluster, agent, first_to_answer, open_here};
 use crate::objects::prelude::*;
 use crate::objects::{Deployment, Kind, Objects};
@@ -146,14 +146,14 @@ fn runs(live: &[Value], release: &Release<'_>) -> bool {
     };
     let own = Objects::of(&live.iter().filter(is_own).cloned().collect::<Vec<_>>());
 
-    let service = apps::service(app).filter(|_| app.schedule.is_none()).map(|it| json!(it));
-    let manifest = json!(apps::manifest(release));
+    let service = app_objects::service(app).filter(|_| app.schedule.is_none()).map(|it| json!(it));
+    let manifest = json!(app_objects::manifest(release));
     // The fingerprint covers a cron job, in which Kubernetes rewrites quantities.
     let wanted = items(&manifest).iter().filter(|it| it["kind"] != json!(Kind::CronJob));
     let has_all = wanted.chain(&service).all(|wanted| live.iter().any(|it| is_as(it, wanted)));
 
     let is_settled = |deployment: &Deployment| {
-        let since = apps::version_at(clock::now() - PULLED_WITHIN);
+        let since = app_objects::version_at(clock::now() - PULLED_WITHIN);
         deployment.version().is_some_and(|version| version < since.as_str())
     };
     let lacks_image = own.deployments.first().is_some_and(is_settled)

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use ennead_components::kubernetes::apps::{self, DIRECT_URL, Origin, Release};
+use ennead_components::kubernetes::apps::{self, DIRECT_URL, Origin};
 use ennead_components::kubernetes::variables::keep_replaced;
 use ennead_host::fake::{Ran, output};
 use ennead_host::{FakeHost, Output};
@@ -16,6 +16,7 @@ use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use serde_json::{Value, json};
 
+use super::app_objects::{self, Release};
 use super::cluster::{Cluster, Timing};
 use super::objects::{Kind, Objects};
 use super::plan::DeployPlan;
@@ -445,7 +446,7 @@ fn a_migration_builds_a_replaced_url_from_its_own_login_and_gets_no_args() {
     let release =
         Release { app, image: "shop", version, origin, host, home: None, authorities: "", secrets };
 
-    let objects = json!(apps::migration(&release));
+    let objects = json!(app_objects::migration(&release));
     let (secret, job) = (&objects["items"][0], &objects["items"][1]);
     let container = &job["spec"]["template"]["spec"]["containers"][0];
     let original = "ENNEAD_PLATFORM_DATABASE_URL";

@@ -218,7 +218,7 @@ pub(super) fn declare(
         artifacts: vec![KUBE.id.to_owned()],
         packages: ["containerd", "containernetworking-plugins", "haproxy", "iproute2", "nftables"]
             .into_iter()
-            // Mounted into containers: see `shell.rs` and `init.rs` in `kubernetes`.
+            // Mounted into containers: see `app_objects/` in `ennead-deploy`.
             .chain(["busybox-static", "tini"])
             .map(str::to_owned)
             .collect(),

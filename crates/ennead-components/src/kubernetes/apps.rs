@@ -1,16 +1,14 @@
-//! The spec's applications in Kubernetes: their versions, variables and names. `app_objects.rs`
-//! builds their objects.
+//! The spec's applications in Kubernetes: their variables, secrets and names. `app_objects/` in
+//! `ennead-deploy` builds their objects.
 
 use std::collections::BTreeMap;
 
 use ennead_database::superuser::LOGIN_DIGITS;
 use ennead_model::reference::references;
-use ennead_model::{App, AppName, DatabaseName, Home, Pooling, Ref, RefKind, sha256_hex};
+use ennead_model::{App, AppName, DatabaseName, Pooling, Ref, RefKind, sha256_hex};
 use serde::{Deserialize, Serialize};
 
-pub use super::app_objects::{deployment, manifest, migration, pull_jobs};
 use super::database_tls;
-pub use super::service::service;
 use crate::leaf::{CA_PATH, database_name, sessions_name};
 use crate::{Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabase, valkey};
 
@@ -21,33 +19,12 @@ pub const ORIGIN: &str = "ennead/origin";
 /// Drain time in seconds: a stopping replica still serves requests for this long. Load balancers
 /// and workers stop sending them within one second.
 pub const DRAIN_S: u32 = 3;
-/// Label of the pods that pull an application's image. With `app`, they would count as replicas.
-pub const PULL: &str = "ennead/pull";
 /// URL of the application's database.
 pub const DATABASE_URL: &str = "DATABASE_URL";
 /// URL of the same database through the load balancers, without a pooler.
 pub const DIRECT_URL: &str = "DIRECT_DATABASE_URL";
 /// The parts of `DATABASE_URL`, under libpq's names.
 const PARTS: [&str; 5] = ["PGHOST", "PGPORT", "PGUSER", "PGPASSWORD", "PGDATABASE"];
-
-/// One version of an application: its entry in the spec, and what a deploy adds.
-#[derive(Debug, Clone)]
-pub struct Release<'a> {
-    pub app: &'a App,
-    /// The image, by its digest.
-    pub image: &'a str,
-    /// The version's name for people: when it was deployed.
-    pub version: String,
-    pub origin: Origin,
-    /// The host name in requests to the application, from [`host`].
-    pub host: String,
-    /// The site in which it runs, from [`crate::home::of_app`].
-    pub home: Option<&'a Home>,
-    /// A digest of the platform's CAs. Many applications read them only when they start.
-    pub authorities: &'a str,
-    /// Values of the environment variables that are secret, by name.
-    pub secrets: BTreeMap<String, String>,
-}
 
 /// Where a version comes from.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -67,11 +44,6 @@ impl Origin {
     pub fn revision(&self) -> String {
         format!("{}{}", self.commit, if self.has_changes { "+changes" } else { "" })
     }
-}
-
-/// Returns the name of a version that is deployed at this time. Such names sort by age.
-pub fn version_at(time: jiff::Timestamp) -> String {
-    time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
 }
 
 /// Returns the host name that requests to an application contain. Many frameworks reject requests
@@ -214,21 +186,4 @@ pub fn login_role(database: &DatabaseName, password: &str) -> String {
 /// role tells a deploy which sessions to cancel if other queries queue up behind them.
 pub fn migration_role(database: &DatabaseName) -> String {
     format!("{database}_migrate")
-}
-
-/// Returns the URL with which a release's migration logs in; `None` if it has no database.
-pub fn migration_url(release: &Release<'_>) -> Option<String> {
-    let password_and_address = release.secrets.get(DIRECT_URL)?.splitn(3, ':').nth(2)?;
-    let role = migration_role(release.app.database.as_ref()?);
-    Some(format!("postgresql://{role}:{password_and_address}"))
-}
-
-/// Returns the key under which a release's secrets hold the text of one of its `files`.
-pub fn file_key(index: usize) -> String {
-    format!("ENNEAD_FILE_{index}")
-}
-
-/// Escapes `$`, because Kubernetes replaces `$(NAME)` and `$$`.
-pub fn verbatim(text: &str) -> String {
-    text.replace('$', "$$")
 }

@@ -1,15 +1,13 @@
 //! What `database_tls` changes in a pod.
 //!
-//! The addresses stay the same. `kubelet/templates/runc` marks the link of a pod that has our
-//! mount, and the worker's firewall diverts that pod's sessions into a TLS tunnel.
+//! The addresses stay the same. `kubelet/templates/runc` marks the link of a pod that mounts
+//! `/ennead/no-database-tls`, and the worker's firewall diverts its sessions into a TLS tunnel.
 //!
 //! A `NetworkPolicy` could not keep the other pods out: policies only add up, so one that allows
 //! all other ports would undo the operator's own.
 
 use ennead_model::App;
-use k8s_openapi::api::core::v1::VolumeMount;
 
-use super::manifest::read_only;
 use crate::leaf::CA_PATH;
 
 /// The variables that turn TLS on or off. They must match the pod's mount, so an earlier version
@@ -28,9 +26,4 @@ pub(super) fn variables(app: &App) -> Vec<(&'static str, &'static str)> {
         variables.push(("PGSSLMODE", "disable"));
     }
     variables
-}
-
-/// Returns the mount that marks a container of an application without TLS. Only its path counts.
-pub(super) fn mount(app: &App) -> Option<VolumeMount> {
-    (!app.database_tls).then(|| read_only("platform", "/ennead/no-database-tls"))
 }

@@ -2,30 +2,26 @@
 
 mod access;
 mod action;
+mod admission;
 pub mod api;
-mod app_objects;
 mod apply;
 pub mod apps;
 mod check;
 pub mod client;
-mod container;
 pub mod database_tls;
 pub mod deploy_keys;
 pub mod finishing;
-mod init;
 pub(crate) mod k3s;
 mod keys;
 mod killed;
-pub mod manifest;
 pub mod minor;
 pub mod objects;
 mod observe;
-pub(crate) mod placement;
+pub mod placement;
 mod plan;
 pub mod pod_volumes;
 pub mod room;
 mod secrets;
-mod service;
 pub mod shell;
 mod spec;
 mod spread;
@@ -56,7 +52,7 @@ pub const NAME: &ComponentName = components::KUBERNETES;
 pub(crate) const SERVICES: &str = "100.127.0.0/16";
 
 /// Addresses of pods and services.
-pub(crate) fn cluster_prefix() -> Prefix {
+pub fn cluster_prefix() -> Prefix {
     Prefix { address: std::net::Ipv4Addr::new(100, 64, 0, 0), bits: 10 }
 }
 

@@ -3,6 +3,7 @@
 //! Kubernetes leaves out what is 0 or empty, so almost every field is an `Option`. The traits in
 //! [`prelude`] keep that out of the code that uses them.
 
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use jiff::Timestamp;
@@ -25,7 +26,6 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 pub use super::api::Kind;
-use super::manifest::Texts;
 use super::placement::SITE;
 pub use super::workloads::RunState;
 
@@ -33,6 +33,14 @@ pub use super::workloads::RunState;
 pub mod prelude {
     pub use super::super::workloads::{JobExt, Replicas, TemplateExt, Workload};
     pub use super::{NodeExt, Object, OrEmpty, PodExt, SecretExt, ServiceExt};
+}
+
+/// Labels, annotations, or the content of a Secret.
+pub type Texts = BTreeMap<String, String>;
+
+/// Adds an annotation, or replaces its value.
+pub fn annotate(metadata: &mut ObjectMeta, key: &str, value: &str) {
+    metadata.annotations.get_or_insert_default().insert(key.to_owned(), value.to_owned());
 }
 
 /// The namespace of applications.

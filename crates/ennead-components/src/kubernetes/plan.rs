@@ -180,7 +180,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             login(node, ADMIN_PATH, ADMIN),
             file(ACCESS_PATH, include_str!("templates/access.yaml")),
-            file(ADMISSION_PATH, super::container::admission_policies()),
+            file(ADMISSION_PATH, super::admission::admission_policies()),
             file(AUTHENTICATION_PATH, include_str!("templates/authentication.yaml")),
         ],
         finish: vec![Action::Access.to_node_action(), Action::Forget(workers).to_node_action()],

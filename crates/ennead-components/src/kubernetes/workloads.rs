@@ -5,9 +5,9 @@ use k8s_openapi::api::core::v1::Container;
 use serde::Serialize;
 
 use super::apps::{ORIGIN, Origin, VERSION};
-use super::manifest::{Texts, annotate};
 use super::objects::{
-    CronJob, Deployment, Job, Object, Objects, OrEmpty as _, ReplicaSet, Template, count,
+    CronJob, Deployment, Job, Object, Objects, OrEmpty as _, ReplicaSet, Template, Texts, annotate,
+    count,
 };
 
 const REVISION: &str = "deployment.kubernetes.io/revision";

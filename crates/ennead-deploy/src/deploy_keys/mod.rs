@@ -17,7 +17,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::Origin;
-use ennead_components::kubernetes::manifest::config_map;
 use ennead_host::SshTarget;
 use ennead_model::{App, AppName, PersonName, sha256_hex};
 use ennead_planner::version;
@@ -27,6 +26,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::app_objects::manifest::config_map;
 use crate::cluster::Cluster;
 use crate::objects::Kind;
 use crate::one_off::{self, Run};

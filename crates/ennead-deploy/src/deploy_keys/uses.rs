@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use ennead_audit::{Event, Tally, Verdict, Who};
 use ennead_components::kubernetes;
-use ennead_components::kubernetes::manifest::config_map;
 use ennead_components::status::Metrics;
 use ennead_executor::audit::Recorder;
 use ennead_host::{Command, Host as _, LocalHost, clock, files};
@@ -21,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Grant;
+use crate::app_objects::manifest::config_map;
 use crate::cluster::Cluster;
 use crate::objects::Kind;
 use crate::objects::prelude::*;

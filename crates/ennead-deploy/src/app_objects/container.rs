@@ -1,18 +1,19 @@
 //! The only constructors of containers and pods. Every container runs an untrusted image, so all
 //! get the same restrictions, and the cluster refuses containers without them.
 
-use askama::Template;
+use ennead_components::kubernetes::shell;
+use ennead_components::leaf::CA_PATH;
 use k8s_openapi::api::core::v1::{
     Capabilities, ConfigMapVolumeSource, Container, KeyToPath, PodSpec, ResourceRequirements,
     SecurityContext, Volume, VolumeMount,
 };
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
 
-use super::manifest::{read_only, words};
-use super::shell;
-use crate::leaf::CA_PATH;
-use crate::registry;
-use crate::render::render;
+use super::manifest::{host_volume, read_only, words};
+
+/// The path of busybox on a worker, from the package `busybox-static`.
+const SHELL_ON_WORKER: &str = "/usr/bin/busybox";
+const SHELL_VOLUME: &str = "busybox";
 
 /// What is reserved for a container on its worker, and what it may use at most.
 pub(super) struct Resources {
@@ -20,17 +21,6 @@ pub(super) struct Resources {
     pub(super) memory_request_mib: u32,
     pub(super) memory_limit_mib: u32,
     pub(super) disk_limit_gib: u32,
-}
-
-#[derive(Template)]
-#[template(path = "kubernetes/templates/admission.yaml", escape = "none")]
-struct Admission<'a> {
-    registry: &'a str,
-}
-
-/// Returns the admission policies for pods that run the image of an application.
-pub(super) fn admission_policies() -> String {
-    render(&Admission { registry: registry::HOST })
 }
 
 /// Returns a container for [`pod`]. `mounts` are added to those that every container has.
@@ -53,7 +43,8 @@ pub(super) fn new(
         amount("memory", resources.memory_limit_mib, "Mi"),
         amount("ephemeral-storage", resources.disk_limit_gib, "Gi"),
     ];
-    let usual = vec![read_only("platform", "/etc/ennead"), shell::mount()];
+    let usual =
+        vec![read_only("platform", "/etc/ennead"), read_only(SHELL_VOLUME, shell::IN_CONTAINER)];
 
     Container {
         name: name.to_owned(),
@@ -86,7 +77,7 @@ pub(super) fn pod(container: Container) -> PodSpec {
         automount_service_account_token: Some(false),
         enable_service_links: Some(false),
         containers: vec![container],
-        volumes: Some(vec![platform, shell::volume()]),
+        volumes: Some(vec![platform, host_volume(SHELL_VOLUME, "File", SHELL_ON_WORKER)]),
         ..Default::default()
     }
 }

@@ -3,9 +3,26 @@
 //! Deploys compare digests of their JSON. So any change replaces the replicas of running
 //! applications, even one from `None` to an empty list.
 
+mod container;
+mod init;
+pub mod manifest;
+mod placement;
+pub mod probes;
+mod service;
+#[cfg(test)]
+mod snapshot_tests;
+mod volumes;
+
 use std::collections::BTreeMap;
 
-use ennead_model::{App, sha256_hex};
+use ennead_components::kubernetes::apps::{
+    DATABASE_URL, DIRECT_URL, DRAIN_S, ORIGIN, Origin, VERSION, migration_name, migration_role,
+};
+use ennead_components::kubernetes::objects::{Texts, annotate};
+use ennead_components::kubernetes::variables::{self, Piece};
+use ennead_components::kubernetes::{cluster_prefix, shell};
+use ennead_components::{haproxy, scripts};
+use ennead_model::{App, Home, sha256_hex};
 use k8s_openapi::api::apps::v1::{
     Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,
 };
@@ -22,20 +39,16 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use serde_json::json;
 
-use super::apps::{
-    DATABASE_URL, DIRECT_URL, DRAIN_S, ORIGIN, PULL, Release, VERSION, file_key, migration_name,
-    migration_role, migration_url, verbatim,
+use self::container::{Resources, pod};
+use self::manifest::{
+    Item, Manifest, app_labels, job, labelled, named, once, read_only, secret, selector, texts,
+    words,
 };
-use super::container::{self, Resources, pod};
-use super::manifest::{
-    Item, Manifest, Texts, annotate, app_labels, job, labelled, named, once, read_only, secret,
-    selector, texts, words,
-};
-use super::service::PORT_NAME;
-use super::variables::{self, Piece};
-use super::{database_tls, init, placement, pod_volumes, shell};
-use crate::haproxy;
+use self::service::PORT_NAME;
+pub use self::service::service;
 
+/// Label of the pods that pull an application's image. With `app`, they would count as replicas.
+pub const PULL: &str = "ennead/pull";
 const FILES_VOLUME: &str = "files";
 /// Label of the pods of internal applications.
 const INTERNAL: &str = "ennead/internal";
@@ -58,6 +71,30 @@ const PULL_RESOURCES: Resources = Resources {
 const WORKER_STEADY_S: i32 = 10;
 /// Number of earlier versions that `ennead app rollback` can return to.
 const VERSIONS_KEPT: i32 = 10;
+
+/// One version of an application: its entry in the spec, and what a deploy adds.
+#[derive(Debug, Clone)]
+pub struct Release<'a> {
+    pub app: &'a App,
+    /// The image, by its digest.
+    pub image: &'a str,
+    /// The version's name for people: when it was deployed.
+    pub version: String,
+    pub origin: Origin,
+    /// The host name in requests to the application, from `kubernetes::apps::host`.
+    pub host: String,
+    /// The site in which it runs, from `home::of_app`.
+    pub home: Option<&'a Home>,
+    /// A digest of the platform's CAs. Many applications read them only when they start.
+    pub authorities: &'a str,
+    /// Values of the environment variables that are secret, by name.
+    pub secrets: BTreeMap<String, String>,
+}
+
+/// Returns the name of a version that is deployed at this time. Such names sort by age.
+pub fn version_at(time: jiff::Timestamp) -> String {
+    time.strftime("%Y-%m-%d %H:%M:%S UTC").to_string()
+}
 
 /// Returns the objects that a release needs before its deployment. A release with a schedule has no
 /// deployment: these are all its objects.
@@ -84,7 +121,7 @@ pub fn manifest(release: &Release<'_>) -> Manifest {
 /// internal. Nodes can still connect, because load balancers run there.
 fn internal_policy() -> Item {
     let internal = Some(selector(texts(&[(INTERNAL, "true")])));
-    let except = Some(vec![super::cluster_prefix().to_string()]);
+    let except = Some(vec![cluster_prefix().to_string()]);
     let nodes = Some(IPBlock { cidr: "0.0.0.0/0".into(), except });
     let peers = vec![
         NetworkPolicyPeer { pod_selector: internal.clone(), ..Default::default() },
@@ -136,7 +173,7 @@ pub fn deployment(release: &Release<'_>) -> Deployment {
         template: replica(release),
         ..Default::default()
     };
-    pod_volumes::one_at_a_time(&mut spec, app);
+    volumes::one_at_a_time(&mut spec, app);
 
     let mut metadata = labelled(app.name.as_str(), app_labels(&app.name));
     annotate(&mut metadata, "kubernetes.io/change-cause", &release.version);
@@ -153,17 +190,17 @@ fn replica(release: &Release<'_>) -> PodTemplateSpec {
         let name = Some(PORT_NAME.to_owned());
         let http = ContainerPort { name, container_port: port.into(), ..Default::default() };
         container.ports = Some(vec![http]);
-        shell::add_probes(&mut container, app, port, &release.host);
+        probes::add_probes(&mut container, app, port, &release.host);
     } else if let Some(port) = app.ports.first() {
-        shell::add_tcp_probes(&mut container, *port);
+        probes::add_tcp_probes(&mut container, *port);
     }
-    shell::limit_restarts(&mut container, app);
+    probes::limit_restarts(&mut container, app);
 
     // A changed secret makes a new version.
     let mut metadata = pod_metadata(release);
     annotate(&mut metadata, "ennead/secrets", &digest(&release.secrets));
     if let Some(route) = app.route.as_ref().filter(|it| !it.strip_path && it.path != "/") {
-        annotate(&mut metadata, crate::scripts::PATH_ANNOTATION, &route.path);
+        annotate(&mut metadata, scripts::PATH_ANNOTATION, &route.path);
     }
     if let Some((path, port)) = app.metrics.as_ref().zip(app.port) {
         annotate(&mut metadata, "prometheus.io/scrape", "true");
@@ -301,8 +338,8 @@ fn release_container(release: &Release<'_>) -> Container {
         sub_path: Some(file_key(index)),
         ..read_only(FILES_VOLUME, path)
     });
-    let mounts = files.chain(pod_volumes::mounts(app)).chain([init::mount()]);
-    let mounts = mounts.chain(database_tls::mount(app)).collect();
+    let mounts = files.chain(volumes::mounts(app)).chain([init::mount()]);
+    let mounts = mounts.chain(no_database_tls(app)).collect();
     let mut container = container::new(app.name.as_str(), release.image, &resources(app), mounts);
     container.env = Some(variables);
     let secret_ref = Some(SecretEnvSource { name: secret_object_name(release), optional: None });
@@ -314,6 +351,12 @@ fn release_container(release: &Release<'_>) -> Container {
         container.args = Some(app.args.iter().map(|word| verbatim(word)).collect());
     }
     container
+}
+
+/// Returns the mount that marks a container of an application without TLS. Only its path counts:
+/// see `kubernetes/database_tls.rs` in `ennead-components`.
+fn no_database_tls(app: &App) -> Option<VolumeMount> {
+    (!app.database_tls).then(|| read_only("platform", "/ennead/no-database-tls"))
 }
 
 fn resources(app: &App) -> Resources {
@@ -355,10 +398,27 @@ fn release_pod(release: &Release<'_>, container: Container) -> PodSpec {
         placement::prefer(&mut pod, home);
     }
 
-    pod_volumes::add_to(&mut pod, release.app, |mounts| {
+    volumes::add_to(&mut pod, release.app, |mounts| {
         container::new("ennead-fill-volumes", release.image, &resources(release.app), mounts)
     });
     pod
+}
+
+/// Returns the URL with which a release's migration logs in; `None` if it has no database.
+pub fn migration_url(release: &Release<'_>) -> Option<String> {
+    let password_and_address = release.secrets.get(DIRECT_URL)?.splitn(3, ':').nth(2)?;
+    let role = migration_role(release.app.database.as_ref()?);
+    Some(format!("postgresql://{role}:{password_and_address}"))
+}
+
+/// Returns the key under which a release's secrets hold the text of one of its `files`.
+pub fn file_key(index: usize) -> String {
+    format!("ENNEAD_FILE_{index}")
+}
+
+/// Escapes `$`, because Kubernetes replaces `$(NAME)` and `$$`.
+pub fn verbatim(text: &str) -> String {
+    text.replace('$', "$$")
 }
 
 /// Wraps a shell command so that SIGTERM reaches its processes: a shell does not pass the signal

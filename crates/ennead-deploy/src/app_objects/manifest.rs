@@ -1,7 +1,6 @@
 //! Constructors for what the objects that ennead writes have in common.
 
-use std::collections::BTreeMap;
-
+use ennead_components::kubernetes::objects::Texts;
 use ennead_model::AppName;
 use k8s_openapi::api::batch::v1::{CronJob, Job, JobSpec};
 use k8s_openapi::api::core::v1::{
@@ -11,9 +10,6 @@ use k8s_openapi::api::networking::v1::NetworkPolicy;
 use k8s_openapi::api::policy::v1::PodDisruptionBudget;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{LabelSelector, ObjectMeta};
 use serde::Serialize;
-
-/// Labels, annotations, or the content of a Secret.
-pub type Texts = BTreeMap<String, String>;
 
 /// Objects that are written together, in their order.
 #[derive(Clone, Serialize)]
@@ -60,10 +56,6 @@ pub fn named(name: &str) -> ObjectMeta {
 
 pub fn labelled(name: &str, labels: Texts) -> ObjectMeta {
     ObjectMeta { labels: Some(labels), ..named(name) }
-}
-
-pub fn annotate(metadata: &mut ObjectMeta, key: &str, value: &str) {
-    metadata.annotations.get_or_insert_default().insert(key.to_owned(), value.to_owned());
 }
 
 pub(super) fn selector(labels: Texts) -> LabelSelector {
