@@ -65,9 +65,9 @@ jobs:
         env:
           CGO_ENABLED: "0"
         run: |
-          eval "$(grep '^export GOTOOLCHAIN=' kube/make)"
+          eval "$(grep '^export GOTOOLCHAIN=' third-party/kubernetes/make)"
           go install golang.org/x/vuln/cmd/govulncheck@v1.11.0
-          govulncheck -C kube ./... || failed=1
+          govulncheck -C third-party/kubernetes ./... || failed=1
           govulncheck -C third-party/logs "$(sed -n 's/^tool //p' third-party/logs/go.mod)" || failed=1
           exit "${failed:-0}"
 

@@ -121,7 +121,8 @@ fn stage_ennead(binary: &Path, root: &Path) -> anyhow::Result<()> {
     run(Command::new("cp").arg("-rT").args([book.join("book"), root.join("usr").join(SITE)]))?;
 
     // The pages link to only some of the examples, so the site lacks the others.
-    let examples = r#"git ls-files -z examples | xargs -0 cp --parents --target-directory "$0""#;
+    let examples = r#"git ls-files -z examples apps ':!apps/crm' \
+        | xargs -0 cp --parents --target-directory "$0""#;
     run(Command::new("sh").args(["-ec", examples]).arg(shared))
 }
 

@@ -1,8 +1,8 @@
 //! Binaries that Debian does not package, as *artifacts*: versioned directories that are built
 //! once, cached outside the checkout, and copied to the nodes that need them.
 //!
-//! A script in `kube/` or `third-party/NAME` builds each of them. The scripts are compiled into
-//! ennead, so no checkout is needed.
+//! A script in `third-party/NAME` builds each of them. The scripts are compiled into ennead, so no
+//! checkout is needed.
 
 use camino::{Utf8Path, Utf8PathBuf};
 
@@ -26,14 +26,17 @@ pub const KUBE: Artifact = Artifact {
     id: "kube-1.36.8-go1.26.8",
     needs: "Go 1.21 or newer, once, about ten minutes",
     sources: &[
-        ("make", include_str!("../../../kube/make")),
-        ("image", include_str!("../../../kube/image")),
-        ("go.mod", include_str!("../../../kube/go.mod")),
-        ("go.sum", include_str!("../../../kube/go.sum")),
-        ("main.go", include_str!("../../../kube/main.go")),
-        ("dns.go", include_str!("../../../kube/dns.go")),
-        ("policies/policies.go", include_str!("../../../kube/policies/policies.go")),
-        ("pause/main.go", include_str!("../../../kube/pause/main.go")),
+        ("make", include_str!("../../../third-party/kubernetes/make")),
+        ("image", include_str!("../../../third-party/kubernetes/image")),
+        ("go.mod", include_str!("../../../third-party/kubernetes/go.mod")),
+        ("go.sum", include_str!("../../../third-party/kubernetes/go.sum")),
+        ("main.go", include_str!("../../../third-party/kubernetes/main.go")),
+        ("dns.go", include_str!("../../../third-party/kubernetes/dns.go")),
+        (
+            "policies/policies.go",
+            include_str!("../../../third-party/kubernetes/policies/policies.go"),
+        ),
+        ("pause/main.go", include_str!("../../../third-party/kubernetes/pause/main.go")),
     ],
 };
 

@@ -41,7 +41,7 @@ pub(crate) fn run() -> anyhow::Result<()> {
     fs::write(format!("{DIR}/visits/Dockerfile"), dockerfile)?;
 
     let mut go = Command::new("go");
-    go.current_dir("examples/apps/visits").env("CGO_ENABLED", "0");
+    go.current_dir("apps/visits").env("CGO_ENABLED", "0");
     crate::run(go.args([
         "build",
         "-buildvcs=false",
@@ -69,7 +69,7 @@ fn measure() -> anyhow::Result<String> {
 
     let mut page = format!(
         "# Measurements of load\n\nWritten by `cargo xtask bench app`. Two servers and the client share a machine with {}.\n\n\
-         ## Requests\n\nEach goes over HTTPS through the entry to a pod of `examples/apps/visits`, which makes one indexed query. \
+         ## Requests\n\nEach goes over HTTPS through the entry to a pod of `apps/visits`, which makes one indexed query. \
          The last columns are CPU time for one request, in microseconds.\n\n\
          | connection | a minute, asked | reached | failed | p50 | p99 | entry | application | route and pooler | PostgreSQL | logs | others | all |\n\
          |---|---|---|---|---|---|---|---|---|---|---|---|---|\n",

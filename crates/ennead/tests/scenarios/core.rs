@@ -130,7 +130,7 @@ pub(super) fn build(place: &Place) {
     let out = tempfile::tempdir().unwrap();
     make_users_directory(out.path());
     let mut go = as_user("go");
-    go.current_dir(in_repository("examples/apps/visits")).env("CGO_ENABLED", "0");
+    go.current_dir(in_repository("apps/visits")).env("CGO_ENABLED", "0");
     let built = go.args(["build", "-buildvcs=false", "-ldflags=-s", "-o"]).arg(out.path()).output();
     assert!(built.as_ref().is_ok_and(|it| it.status.success()), "{built:?}");
 

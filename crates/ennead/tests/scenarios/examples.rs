@@ -1,4 +1,4 @@
-//! Deploys the applications in `examples/apps` as described in their README, and uses each like a
+//! Deploys the small applications in `apps/` as described in their README, and uses each like a
 //! user.
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -21,7 +21,7 @@ struct User {
 }
 
 pub(super) fn checks() -> Checks {
-    let spec = include_str!("../../../../examples/apps/ennead.toml");
+    let spec = include_str!("../../../../apps/ennead.toml");
     let mut checks = Checks::on(Platform::new("examples", spec));
     checks.require("the base images are built", |_| {
         let built = Command::new(in_repository("scripts/base-images")).output().unwrap();
@@ -54,9 +54,10 @@ pub(super) fn checks() -> Checks {
 }
 
 fn deploy_all(lab: &TestLab) {
-    for dir in std::fs::read_dir(in_repository("examples/apps")).unwrap() {
+    for dir in std::fs::read_dir(in_repository("apps")).unwrap() {
         let dir = dir.unwrap();
-        if dir.path().is_dir() {
+        // The CRM is not in this spec.
+        if dir.path().is_dir() && dir.file_name() != "crm" {
             // Copy, because a deploy follows no link out of the project.
             let copied =
                 Command::new("cp").arg("-a").arg(dir.path()).arg(lab.place.path()).status();
