@@ -51,7 +51,7 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
          tang/ennead-tang@.service valkey/ennead-sentinel.service volumes/ennead-volumes.service
          volumes/ennead-volume-flush.service
          vpn/ennead-vpn-expire.service vpn/ennead-vpn.service wireguard/ennead-wireguard.service
-         ennead-node/src/guard/workers.rs",
+         ennead-node/src/guard/dead_workers.rs",
     ),
 ];
 

@@ -16,7 +16,7 @@ const MAY_START_PSQL: [(&str, &str); 12] = [
     ("ennead-components/src/pooler/plan.rs", "PgBouncer's console"),
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
     ("ennead-platform/src/supabase/project/migrate.rs", "as a stand-in, in the sandbox"),
-    ("ennead-transfer/src/job/scratch.rs", "a scratch instance, in the sandbox"),
+    ("ennead-transfer/src/import/scratch.rs", "a scratch instance, in the sandbox"),
     ("ennead/src/commands/new_project/steps.rs", "ennead's own command"),
 ];
 

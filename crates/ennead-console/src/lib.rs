@@ -8,10 +8,10 @@
 //! people start on a page.
 
 mod access;
+pub mod audit_report;
 pub mod board;
 mod chart;
 mod pages;
-pub mod report;
 mod server;
 mod units;
 pub mod view;

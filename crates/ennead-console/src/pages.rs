@@ -3,9 +3,9 @@
 use askama::Template;
 use ennead_host::clock::now;
 
+use crate::audit_report::Section;
 use crate::board::{Board, BoardPage};
 use crate::chart;
-use crate::report::Section;
 use crate::view::{
     Apps, Data, Line, Model, Platform, Repository, Reserve, Server, Site, Tone, Trial,
 };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use crate::report::Section;
+use crate::audit_report::Section;
 
 /// How good a state is.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]

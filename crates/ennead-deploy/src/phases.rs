@@ -8,7 +8,7 @@ use ennead_host::clock;
 use ennead_model::{App, AppName, Inventory, NodeName, RunningApp};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
-use ennead_platform::{Global, partial, supabase, volumes};
+use ennead_platform::{Global, partial_restore, supabase, volumes};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
@@ -79,7 +79,7 @@ pub async fn carry_out(
     };
     let unprepared: Vec<&App> = plan.apps.iter().copied().filter(|it| !is_prepared(it)).collect();
     tokio::try_join!(
-        Box::pin(partial::refuse_deploy(session, &unprepared)),
+        Box::pin(partial_restore::refuse_deploy(session, &unprepared)),
         Box::pin(test_buckets(session, &cluster, &plan.apps, options))
     )?;
     plan_pruning(session, &survey.deployed, plan, options)?;

@@ -15,7 +15,6 @@ use serde_json::{Value, json};
 use super::app_objects::manifest::Item;
 use super::app_objects::{self, Release};
 use super::cluster::Cluster;
-use super::downtime::{Downtime, is_up, wait_for_image};
 use super::migration::migrate;
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects};
@@ -23,6 +22,7 @@ use super::rollout::{Rollout, of_deployment};
 use super::secrets::{Secrets, forget_old};
 use super::settings::Settings;
 use super::versions::Versions;
+use super::volume_downtime::{Downtime, is_up, wait_for_image};
 use super::waves::Waves;
 
 /// Annotation of a deployment with its [`fingerprint`].

@@ -27,11 +27,11 @@ use tokio::time::timeout;
 use tokio_util::sync::CancellationToken;
 
 use super::cluster::Cluster;
-use super::downtime::is_up;
 use super::listing::unknown;
 use super::node_ports::refuse_to_move;
 use super::objects::Kind;
 use super::objects::prelude::*;
+use super::volume_downtime::is_up;
 
 pub(super) const BALANCER: &ComponentName = components::HAPROXY;
 /// These depend on the applications' extensions or volumes, but changing them may restart the

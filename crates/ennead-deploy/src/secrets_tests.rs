@@ -262,7 +262,7 @@ async fn the_running_version_gets_new_secrets_once_and_keeps_its_image_and_its_f
     let today = values(&[("TOKEN", "a fresh value")]);
     for _ in 0..2 {
         let stored = Settings::load(&platform.cluster, &platform.app.name).await.unwrap();
-        crate::renew::one(&platform.cluster, stored, &today, "other CAs").await.unwrap();
+        crate::renew_secrets::one(&platform.cluster, stored, &today, "other CAs").await.unwrap();
 
         platform.expect("first", &[("TOKEN", "a fresh value"), (FILE, "token: a fresh value;")]);
         assert_eq!(platform.kubernetes.lock().unwrap().sets.len(), 3);

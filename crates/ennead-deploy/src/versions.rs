@@ -14,10 +14,10 @@ use ennead_terminal::error::CommandError;
 use serde::Serialize;
 
 use super::cluster::{Cluster, Failure};
-use super::downtime::Downtime;
 use super::find;
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects, ReplicaSet};
+use super::volume_downtime::Downtime;
 
 /// Annotation with the time when a version was last known to serve requests.
 const SERVED: &str = "ennead/served";

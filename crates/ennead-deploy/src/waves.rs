@@ -1,6 +1,6 @@
 //! Decides whether new replicas start all at once.
 
-use ennead_components::kubernetes::room;
+use ennead_components::kubernetes::free_capacity;
 
 use super::cluster::Cluster;
 use super::settings::Settings;
@@ -20,7 +20,7 @@ impl Waves {
     /// would start outside their home site, or take another's room.
     pub(super) async fn of(cluster: &Cluster, all: &[&Settings]) -> Self {
         let apps: Vec<_> = all.iter().map(|it| (&it.app, it.home.as_ref())).collect();
-        let fit = Box::pin(room::fit(&cluster.api(), &apps)).await;
+        let fit = Box::pin(free_capacity::fit(&cluster.api(), &apps)).await;
         if fit.unwrap_or(false) { Self::One } else { Self::Two }
     }
 

@@ -5,8 +5,8 @@ use std::fmt;
 
 use ennead_model::NodeName;
 
-use crate::allow::Refusal;
 use crate::fence::NotRevoked;
+use crate::may_fence::Refusal;
 use crate::votes::Doubt;
 use crate::words::{ActionId, Holder, LeaseId};
 

@@ -20,9 +20,9 @@ use std::collections::BTreeSet;
 
 use ennead_model::{ComponentName, NodeName};
 
-use crate::allow::{Checks, Refusal, refusals};
+use crate::after_fence::ReactionKind;
+use crate::may_fence::{Checks, Refusal, refusals};
 use crate::message::{ActionState, ServerStatus};
-use crate::react::ReactionKind;
 use crate::timing::Timing;
 use crate::votes::Death;
 use crate::words::{ActionId, Holder, LeaseId, ServerId};
@@ -35,7 +35,7 @@ pub struct Suspected {
     server: ServerId,
 }
 
-/// A dead node that the guard may fence: nothing in [`crate::allow`] forbids it.
+/// A dead node that the guard may fence: nothing in [`crate::may_fence`] forbids it.
 #[derive(Debug)]
 #[cfg_attr(test, derive(Clone, PartialEq, Eq, Hash))]
 pub struct Permitted {

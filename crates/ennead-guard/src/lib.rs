@@ -7,18 +7,18 @@
 //! proves that the cloud switched the server off and then reported it as `off`, or that the server
 //! no longer exists. See this crate's `README.md` and `docs/decisions/0008-fence-before-revoke.md`.
 
-pub mod allow;
+pub mod after_fence;
 pub mod config;
 pub mod detect;
+pub mod disk_stall;
 pub mod engine;
 pub mod evidence;
 pub mod fence;
 pub mod heartbeat;
 pub mod intent;
+pub mod may_fence;
 pub mod message;
-pub mod react;
-pub mod rescue;
-pub mod stall;
+pub mod move_volumes;
 pub mod votes;
 pub mod words;
 

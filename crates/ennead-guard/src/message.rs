@@ -6,11 +6,11 @@
 
 use ennead_model::NodeName;
 
-use crate::allow::ClusterSnapshot;
 use crate::detect::Reach;
 use crate::evidence::Evidence;
 use crate::fence::{ReactionOrder, RevokeOrder};
 use crate::intent::{Intent, IntentId, Writing};
+use crate::may_fence::ClusterSnapshot;
 use crate::votes::Vote;
 use crate::words::{ActionId, Holder, Request, ServerId, Term};
 

@@ -11,8 +11,8 @@
 //! be detected in any other way. Witnesses in the node's own domain alone are never enough: the
 //! fault may be in something that they share with it.
 //!
-//! Without a witness in its own site, [`crate::allow`] permits the fence only if the server is off
-//! already, or its disk stalls.
+//! Without a witness in its own site, [`crate::may_fence`] permits the fence only if the server is
+//! off already, or its disk stalls.
 
 use std::collections::{BTreeMap, BTreeSet};
 

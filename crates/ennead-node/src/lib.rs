@@ -43,6 +43,8 @@ pub mod migration;
 #[cfg(target_os = "linux")]
 pub mod observe;
 #[cfg(target_os = "linux")]
+pub mod partial_restore;
+#[cfg(target_os = "linux")]
 pub mod pools;
 pub mod probe;
 #[cfg(target_os = "linux")]
@@ -51,8 +53,6 @@ mod problem;
 mod reach;
 #[cfg(target_os = "linux")]
 mod record;
-#[cfg(target_os = "linux")]
-pub mod restore;
 #[cfg(target_os = "linux")]
 pub mod scripts;
 #[cfg(target_os = "linux")]

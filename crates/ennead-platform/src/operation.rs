@@ -46,7 +46,7 @@ pub async fn execute(
         return Ok(());
     }
 
-    crate::partial::refuse_disturbing(session, plan).await?;
+    crate::partial_restore::refuse_disturbing(session, plan).await?;
     let cancel = cancelled_by_ctrl_c()?;
     let mut run = Run::begin(session, command, plan, &cancel).await?;
     let mut lock = Some(lock);

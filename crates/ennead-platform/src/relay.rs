@@ -6,7 +6,7 @@ use ennead_host::ssh::Conversation;
 use ennead_model::NodeName;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
-use ennead_transfer::restore;
+use ennead_transfer::partial_restore;
 
 use crate::session::Session;
 
@@ -29,7 +29,7 @@ pub async fn open(
     let (output, input) =
         streams.ok_or_else(|| CommandError::failed(format!("no session on {node}")))?;
 
-    let opened = restore::open(tokio::io::join(output, input), database, role).await;
+    let opened = partial_restore::open(tokio::io::join(output, input), database, role).await;
     let connection = opened.map_err(|error| CommandError::failed(format!("{node}: {error}")))?;
     Ok(Relayed { connection, _relay: relay })
 }

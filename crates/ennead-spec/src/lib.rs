@@ -1,7 +1,7 @@
 //! What the operator wants. Parses the text of a spec into a [`Spec`], and reports all mistakes at
 //! once. Also contains the presets.
 //!
-//! [`parse_spec`] is pure. Only [`people`], [`Project`] and [`Migrations`] access files.
+//! [`parse_spec`] is pure. Only [`vpn_users`] and [`Project`] access files.
 
 mod apps;
 mod buckets;
@@ -15,7 +15,6 @@ mod node_ports;
 mod operator;
 mod options;
 mod parse;
-pub mod people;
 mod presets;
 mod promise;
 #[cfg(test)]
@@ -24,11 +23,12 @@ mod routes;
 mod spec;
 mod supabase;
 mod text;
+pub mod vpn_users;
 
 pub use operator::without_ssh_keys;
 pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with};
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};
 pub use promise::Promise;
 pub use spec::{CloudSpec, LAB_ENDPOINT, OperatorSpec, Spec, TokenSource};
-pub use supabase::{Access, ExtensionStep, Migration, Migrations, Project};
+pub use supabase::{Access, PROJECT_KEY, Project};
 pub use text::{Places, Position};

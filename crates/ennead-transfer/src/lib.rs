@@ -1,12 +1,12 @@
 //! Imports and restores: transfers data into a running PostgreSQL, and compares the copy with its
 //! source.
 //!
-//! [`job`] imports a dump or another server's database, [`supabase`] a Supabase project, and
-//! [`restore`] brings back one table or database from a backup.
+//! [`import`] imports a dump or another server's database, [`supabase`] a Supabase project, and
+//! [`partial_restore`] brings back one table or database from a backup.
 //!
-//! A dump can run programs, and any source its own functions. So [`job`] runs in a sandbox on the
-//! primary's node, with the rights of the database's owner. It gets an [`job::Order`], and prints
-//! [`Event`]s, which its caller trusts no more than the dump itself.
+//! A dump can run programs, and any source its own functions. So [`import`] runs in a sandbox on
+//! the primary's node, with the rights of the database's owner. It gets an [`import::Order`], and
+//! prints [`Event`]s, which its caller trusts no more than the dump itself.
 //!
 //! The comparison reads the catalogs and rows of both sides, and uses none of the programs that
 //! copy.
@@ -14,8 +14,8 @@
 mod compare;
 mod dump;
 mod event;
-pub mod job;
-pub mod restore;
+pub mod import;
+pub mod partial_restore;
 mod rows;
 mod source;
 pub mod supabase;

@@ -13,8 +13,8 @@ use rcgen::{
 };
 
 use crate::VaultError;
+use crate::certificate_lifetimes::{AUTHORITY_LIFE, CLOCK_TOLERANCE, LEAF_LIFE};
 use crate::contents::{Authority, Leaf, Secret};
-use crate::life::{AUTHORITY_LIFE, CLOCK_TOLERANCE, LEAF_LIFE};
 use crate::requirements::LeafRequest;
 use ennead_components::Usage;
 use ennead_components::leaf::NOT_OF_ETCD;

@@ -8,10 +8,10 @@ use ennead_model::Finding;
 use jiff::Timestamp;
 use secrecy::SecretString;
 
+use crate::ca_rotation::day;
+use crate::certificate_lifetimes::{LEAF_NOTICE, Life};
 use crate::contents::{Leaf, Vault};
-use crate::life::{LEAF_NOTICE, Life};
 use crate::requirements::{LeafRequest, Requirements};
-use crate::trust::day;
 use crate::{VaultError, refused};
 
 /// Facts about a leaf certificate.

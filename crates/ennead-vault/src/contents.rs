@@ -8,11 +8,11 @@ use jiff::Timestamp;
 use secrecy::{ExposeSecret, SecretString};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::life::Life;
+use crate::ca_rotation::Overlap;
+use crate::certificate_lifetimes::Life;
 use crate::lockout::Lockout;
 use crate::recipients::Recipients;
 use crate::requirements::LeafRequest;
-use crate::trust::Overlap;
 use crate::wireguard::Seeds;
 
 /// Version of the JSON inside the encrypted file.

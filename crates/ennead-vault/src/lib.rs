@@ -10,12 +10,13 @@
 //! gets a password or a certificate by declaring it.
 
 mod authority;
+mod ca_rotation;
+mod certificate_lifetimes;
 mod certificates;
 mod contents;
 mod ensure;
 mod files;
 mod keys;
-mod life;
 mod lockout;
 mod passphrases;
 mod recipient;
@@ -27,21 +28,20 @@ mod sealed;
 mod secrets;
 mod supabase;
 mod texts;
-mod trust;
 mod wireguard;
 
 pub use authority::new_certificate;
+pub use ca_rotation::{Rollout, TrustPhase, advance, phased_secrets};
+pub use certificate_lifetimes::Life;
 pub use certificates::CertificateFacts;
 pub use contents::Vault;
 pub use files::VaultFiles;
 pub use keys::{new_ssh_key, random_password};
-pub use life::Life;
 pub use lockout::{Lockout, Reach, Stage};
 pub use recipient::new_wireguard_key;
 pub use requirements::{LeafRequest, Requirements};
 pub use resolve::Resolver;
 pub use secrets::{Edited, SecretFacts};
-pub use trust::{Rollout, TrustPhase, advance, phased_secrets};
 
 use camino::Utf8PathBuf;
 use ennead_host::HostError;

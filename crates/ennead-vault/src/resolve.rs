@@ -14,9 +14,9 @@ use ennead_components::wireguard::IN_USE;
 use ennead_model::inventory::installation;
 use ennead_model::{Fingerprints, NodeName, Ref, RefKind, RefResolver, ResolveError, sha256_hex};
 
+use crate::ca_rotation::phased_secrets;
 use crate::contents::Vault;
 use crate::keys::scram_verifier;
-use crate::trust::phased_secrets;
 
 /// Characters of a fingerprint: 64 bits, enough to detect a change.
 const FINGERPRINT_CHARS: usize = 16;

@@ -7,9 +7,9 @@ use std::mem;
 
 use jiff::Timestamp;
 
+use crate::ca_rotation::{Rollout, TrustPhase};
 use crate::contents::{KeyPair, Vault};
 use crate::keys::ssh_key_pair;
-use crate::trust::{Rollout, TrustPhase};
 use crate::{Requirements, SecretFacts, VaultError};
 
 impl Vault {

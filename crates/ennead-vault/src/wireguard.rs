@@ -15,9 +15,9 @@ use ennead_components::wireguard::INTERFACES;
 use ring::hmac::{HMAC_SHA256, Key, sign};
 use serde::{Deserialize, Serialize};
 
+use crate::ca_rotation::TrustPhase;
 use crate::contents::{KeyPair, Secret, Vault};
 use crate::keys::{random_text, wireguard_key_pair_of};
-use crate::trust::TrustPhase;
 
 /// The seeds from which all nodes' keys are derived once they have been replaced. Until then, each
 /// node's first key serves `wg0` and the VPN, and is the seed for `wg1`.

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 
 use ennead_components::haproxy::probed_routes;
-use ennead_console::report::Section;
+use ennead_console::audit_report::Section;
 use ennead_host::{Command, clock};
 use ennead_model::availability::{DELAY_S, DIRECTORY, History, Record};
 use ennead_model::{NodeName, components};

@@ -214,8 +214,10 @@ async fn dispatch_app(global: &Global, command: &AppCommand) -> Result<ExitCode,
 
 async fn dispatch_node(global: &Global, command: &NodeCommand) -> Result<Exit, CommandError> {
     match command {
-        NodeCommand::Update(args) => commands::operate::update(global, args).await,
-        NodeCommand::Maintenance(args) => commands::operate::maintenance(global, args).await,
+        NodeCommand::Update(args) => commands::update_and_maintenance::update(global, args).await,
+        NodeCommand::Maintenance(args) => {
+            commands::update_and_maintenance::maintenance(global, args).await
+        }
         NodeCommand::Replace(args) => replace(global, args).await,
         NodeCommand::CheckNetwork { json } => commands::net::run(global, *json).await,
         NodeCommand::RecoverEtcd(args) => commands::etcd::run(global, args).await,
@@ -239,7 +241,7 @@ async fn up(global: &Global) -> Result<Exit, CommandError> {
 
 /// Rebuilds or deletes a node's server, and lets `up` set it up again.
 async fn replace(global: &Global, args: &ReplaceArgs) -> Result<Exit, CommandError> {
-    if !commands::operate::clear_for_replacement(global, args).await? {
+    if !commands::update_and_maintenance::clear_for_replacement(global, args).await? {
         return Ok(Exit::Done);
     }
 

@@ -2,7 +2,7 @@
 //! and the console.
 
 use ennead_components::postgres::query_platform;
-use ennead_console::report::Section;
+use ennead_console::audit_report::Section;
 use ennead_model::NodeName;
 use ennead_platform::session::Session;
 use ennead_terminal::units::ago;

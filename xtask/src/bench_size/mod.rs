@@ -39,7 +39,8 @@ struct Round<'a> {
     mb: f64,
     primary: &'static str,
     replica: &'static str,
-    /// The MB/s for each constant of `postgres/forecast.rs`, with the GB at which it was measured.
+    /// The MB/s for each constant of `postgres/backup_forecast.rs`, with the GB at which it was
+    /// measured.
     rates: &'a mut BTreeMap<&'static str, (f64, u32)>,
 }
 
@@ -60,7 +61,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let measured = measure(&sizes, &mut rates);
     let removed = ennead(&["lab", "down"]);
 
-    println!("\nFor crates/ennead-components/src/postgres/forecast.rs:");
+    println!("\nFor crates/ennead-components/src/postgres/backup_forecast.rs:");
     for (name, (rate, gb)) in rates {
         println!("const {name}: u64 = {rate:.0}; // at {gb} GB");
     }

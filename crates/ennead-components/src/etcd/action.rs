@@ -6,7 +6,7 @@ use ennead_model::ComponentName;
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
-use super::space::MAKE_ROOM_S;
+use super::quota::MAKE_ROOM_S;
 use crate::{ComponentAction, Subject};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -12,8 +12,8 @@ use tokio::time::timeout;
 
 use super::action::{Action, Voters};
 use super::members::{JoinMode, Member, MemberList};
+use super::quota::make_room;
 use super::recover::continue_alone;
-use super::space::make_room;
 use super::{Cluster, failure};
 use crate::ComponentAction as _;
 use crate::component::ComponentError;

@@ -7,8 +7,8 @@ mod cluster;
 mod members;
 mod observe;
 mod plan;
+mod quota;
 mod recover;
-mod space;
 mod spec;
 
 pub use action::Action;

@@ -5,7 +5,7 @@ use ennead_model::Role;
 use serde::{Deserialize, Serialize};
 
 use super::apply::etcdctl;
-use super::{Cluster, failure, space};
+use super::{Cluster, failure, quota};
 use crate::component::ComponentError;
 use crate::status::{InstanceStatus, Metrics};
 
@@ -99,8 +99,8 @@ pub(super) async fn observe(
     Ok(MemberStatus {
         cluster: cluster.name.to_string(),
         role: Some(role_of(&status)),
-        is_full: status.leader != 0 && space::is_full(cluster, host, &status).await?,
-        quota_used_percent: space::used_percent(cluster, host, &status).await?,
+        is_full: status.leader != 0 && quota::is_full(cluster, host, &status).await?,
+        quota_used_percent: quota::used_percent(cluster, host, &status).await?,
         version: status.version,
     })
 }

@@ -55,6 +55,6 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         }
     }
 
-    findings.extend(super::room::check(context));
+    findings.extend(super::capacity::check(context));
     findings
 }

@@ -1,5 +1,6 @@
 //! A Kubernetes worker: kubelet, containerd, and the network and DNS of its pods. See `README.md`.
 
+mod capacity;
 mod check;
 mod disk;
 mod k3s;
@@ -7,11 +8,10 @@ mod name_servers;
 mod network;
 mod observe;
 mod plan;
-mod room;
 mod spec;
 
+pub use capacity::Room;
 pub(crate) use plan::{KUBELET, METRICS_PORT};
-pub use room::Room;
 pub use spec::Options;
 
 use ennead_model::{ComponentName, Node, Notice, components};

@@ -11,7 +11,7 @@ use super::api::{Api, Kind, Selector};
 use super::objects::prelude::*;
 use super::plan::{ACCESS_PATH, ADMISSION_PATH};
 use super::spread::{Returned, spread};
-use super::{NAME, finishing, keys, killed, kubectl};
+use super::{NAME, keys, killed, kubectl, slow_stops};
 use crate::ComponentAction as _;
 use crate::component::ComponentError;
 
@@ -100,7 +100,7 @@ pub async fn drain(host: &dyn Host, worker: &str) -> Result<bool, ComponentError
         }
 
         // One more round after the last replica's time, in which its worker removes it.
-        let are_finishing = !finishing::names(host, Some(worker)).await?.is_empty();
+        let are_finishing = !slow_stops::names(host, Some(worker)).await?.is_empty();
         if !are_finishing && !were_finishing {
             break drained;
         }

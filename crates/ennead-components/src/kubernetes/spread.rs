@@ -58,7 +58,7 @@ pub(super) async fn spread(
     let crowded = crowded(&all, returned, now());
 
     if all.pods.iter().any(|pod| pod.node().is_empty()) {
-        super::finishing::make_room(host).await;
+        super::slow_stops::make_room(host).await;
     }
 
     for pod in &crowded {

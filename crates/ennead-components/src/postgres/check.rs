@@ -29,9 +29,9 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     findings.extend(named_extensions(context));
     findings.extend(super::collation::check(context));
     findings.extend(settings(context));
-    findings.extend(super::shares::check(context));
+    findings.extend(super::connection_limits::per_database::check(context));
     findings.extend(super::storage::check(context));
-    findings.extend(super::forecast::check(context));
+    findings.extend(super::backup_forecast::check(context));
 
     let options = &context.options.postgres;
     if !(1..=40).contains(&options.shared_buffers_percent) {

@@ -13,7 +13,7 @@ use super::SETTLED_ROLE;
 use super::action::{HandOver, Restart};
 use super::apply::{contains, failure};
 use super::client::{patronictl, query};
-use super::hold::holding_clients;
+use super::pause_for_switchover::holding_clients;
 use crate::component::ComponentError;
 
 /// How long Patroni may take to hand new settings to PostgreSQL: a few iterations of its loop.

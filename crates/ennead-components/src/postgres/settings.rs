@@ -9,7 +9,7 @@ use ennead_model::Node;
 use serde_json::{Value, json};
 
 use super::NAME;
-use super::limits::{Limits, STREAMS_MAX};
+use super::connection_limits::before_login::{Limits, STREAMS_MAX};
 use super::spec::Slot;
 use super::wal_limits::WalLimits;
 use crate::Context;

@@ -7,11 +7,11 @@
 mod brake;
 mod databases;
 mod extensions;
-mod guests;
 mod hardening;
 mod imports;
 mod jobs;
 mod kept_wal;
+mod postgres_database;
 mod privileges;
 mod restores;
 mod roles;
@@ -38,9 +38,9 @@ use tokio_postgres::{Config, NoTls};
 
 pub use self::databases::{Application, OldPassword};
 pub use self::extensions::Extension;
-pub use self::guests::GUESTS;
 pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription, loader};
 pub use self::kept_wal::{DROP_QUEUE, RESCUED_WAL};
+pub use self::postgres_database::GUESTS;
 pub use self::restores::{Blueprint, Swap};
 pub use self::roles::{LOGIN_DIGITS, Shares};
 pub use self::settings::{ApiRole, ApiSetting, AppSetting, RoleSetting, allow_app_settings};
@@ -199,7 +199,7 @@ impl Request {
                 reply::<answer::Drop>(databases::delete(instance, database, shares).await)
             }
             Self::LimitLogins(shares) => done(shares.apply(instance).await),
-            Self::OpenPostgres => done(guests::open(instance).await),
+            Self::OpenPostgres => done(postgres_database::open(instance).await),
             Self::StandIn { database, preferred } => reply::<answer::StandIn>(
                 roles::stand_in(instance, database, preferred.as_ref()).await,
             ),

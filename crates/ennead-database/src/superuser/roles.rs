@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::sessions::Sessions;
-use super::{Instance, guests};
+use super::{Instance, postgres_database};
 use crate::{Connection, Error, Identifier, sql};
 
 /// How many digits of a password's digest are in the name of its role.
@@ -50,7 +50,7 @@ impl Shares {
         for Limit { role, connections } in changed {
             postgres.run(sql!("ALTER ROLE {} CONNECTION LIMIT {}", role, connections)).await?;
         }
-        guests::admit(instance).await
+        postgres_database::admit(instance).await
     }
 }
 

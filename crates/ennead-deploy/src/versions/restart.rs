@@ -6,10 +6,10 @@ use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
 
 use super::Versions;
-use crate::downtime::{Downtime, is_up};
 use crate::objects::prelude::*;
 use crate::objects::{Objects, Template};
 use crate::rollout::TEMPLATE_HASH;
+use crate::volume_downtime::{Downtime, is_up};
 
 /// Grace period of a replica that never served, in seconds.
 const FAILED_STOP_MAX_S: u32 = DRAIN_S + 5;

@@ -8,12 +8,12 @@ mod apply;
 mod beside;
 mod create_server;
 mod delegation;
+mod dns_drain;
 mod error;
 mod observe;
 mod observe_zones;
 mod outlook;
 mod preflight;
-mod steer;
 mod wanted;
 
 pub use apply::apply_cloud;

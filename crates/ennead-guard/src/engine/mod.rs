@@ -17,13 +17,13 @@ use std::sync::Arc;
 
 use ennead_model::NodeName;
 
-use crate::allow::{ClusterSnapshot, Leadership, Refusal, Tenure, leads};
+use crate::after_fence::Reaction;
 use crate::detect::{Detector, Verdict};
 use crate::evidence::{Evidence, What};
 use crate::fence::{Confirmed, Permitted, PowerOffAsked, PowerOffDone};
 use crate::intent::{Intent, IntentId};
+use crate::may_fence::{ClusterSnapshot, Leadership, Refusal, Tenure, leads};
 use crate::message::{Command, Event};
-use crate::react::Reaction;
 use crate::timing::Timing;
 use crate::votes::VoteBook;
 use crate::words::{Domain, LeaseId, Request, ServerId, Term, Watched};

@@ -3,11 +3,11 @@
 use ennead_model::{ComponentName, NodeName, SiteName};
 
 use super::*;
-use crate::allow::SyncKey;
+use crate::after_fence::{Balancers, Postgres};
 use crate::detect::Reach;
 use crate::intent::Writing;
+use crate::may_fence::SyncKey;
 use crate::message::{ActionState, ApiAnswer, ServerStatus, Written};
-use crate::react::{Balancers, Postgres};
 use crate::votes::Vote;
 use crate::words::{ActionId, Holder, LeaseId, ServerId, Term};
 

@@ -6,11 +6,11 @@ use std::mem::discriminant;
 use ennead_model::NodeName;
 
 use super::{Guard, Phase, Poll, Settings, record};
-use crate::allow::{Checks, ClusterSnapshot, Refusal, refusals};
 use crate::detect::Verdict;
 use crate::evidence::{Evidence, What};
 use crate::fence::{Permitted, Suspected};
 use crate::intent::{Intent, IntentId, Writing};
+use crate::may_fence::{Checks, ClusterSnapshot, Refusal, refusals};
 use crate::message::Command;
 use crate::votes::{Ballot, Death, Decision, Vote, is_dead};
 use crate::words::{ActionId, Domain, Request, ServerId, Term, Watched};

@@ -3,10 +3,10 @@
 use std::rc::Rc;
 
 use super::world::{Action, Body, Life, MAJORITY, Message, Service, World, node, timing};
-use crate::allow::{ClusterSnapshot, SyncKey};
 use crate::detect::Reach;
 use crate::evidence::What;
 use crate::intent::Writing;
+use crate::may_fence::{ClusterSnapshot, SyncKey};
 use crate::message::{ActionState, ApiAnswer, Command, Event, ServerStatus, Written};
 use crate::words::{ActionId, Holder, LeaseId, ServerId, Term};
 

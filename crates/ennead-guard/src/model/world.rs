@@ -11,11 +11,11 @@ use std::sync::Arc;
 
 use ennead_model::{ComponentName, NodeName, SiteName};
 
+use crate::after_fence::{Balancers, Postgres, Reaction};
 use crate::detect::Detector;
 use crate::engine::{Guard, Settings};
 use crate::intent::Intent;
 use crate::message::{ActionState, Command, Event};
-use crate::react::{Balancers, Postgres, Reaction};
 use crate::timing::Timing;
 use crate::votes::Vote;
 use crate::words::{Domain, ServerId, Watched};

@@ -13,8 +13,8 @@ use instant_acme::{
 use thiserror::Error;
 
 use super::config::Acme;
+use super::dns_failover::zone_of;
 use super::name_servers;
-use super::records::zone_of;
 
 /// Timeout for the CA to check the challenges, and again to issue the certificate.
 const CA_MAX: Duration = Duration::from_mins(2);

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use super::account::{self, ACCOUNT_KEY, THUMBPRINT_KEY, read, write};
 use super::acme::Proof;
 use super::config::{Acme, Config};
-use super::records::zone_of;
+use super::dns_failover::zone_of;
 use super::{acme, challenge, cloud::dns_client, name_servers};
 use crate::guard::etcd::{Etcd, Keys, Kv, Part, Txn};
 use crate::guard::haproxy::ask;

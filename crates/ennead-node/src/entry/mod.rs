@@ -2,40 +2,40 @@
 //! entry.
 //!
 //! ```text
-//! address.rs      Keepalived's master holds the site's floating IPs        each site
-//! watch.rs        yields or closes if it cannot serve; fitness.rs decides  each load balancer
-//! probe.rs        tells the others, and asks them
-//! standby.rs      holds the address of a lost site; roster.rs decides      each network zone
-//! leader.rs       one load balancer leads                                  whole platform
-//! records.rs      the leader keeps lost sites out of DNS; sites.rs decides
-//! cloud.rs        moves floating IPs, with a token or through proxy.rs     each load balancer
-//! certificate.rs  the leader orders certificates with acme.rs, all nodes load them
-//! account.rs      the account with the CA, which a lockout replaces
-//! challenge.rs    all answer the CA's HTTP challenges
-//! name_servers.rs waits until the record of a DNS challenge is public
-//! status.rs       reports which of these tasks fail                        each load balancer
+//! floating_ips.rs  Keepalived's master holds the site's floating IPs           each site
+//! watch.rs         yields or closes if it cannot serve; fitness.rs decides     each load balancer
+//! probe.rs         tells the others, and asks them
+//! standby.rs       holds a lost site's address; floating_ip_sites.rs decides   each network zone
+//! leader.rs        one load balancer leads                                     whole platform
+//! dns_failover.rs  the leader keeps lost sites out of DNS; sites.rs decides
+//! cloud.rs         moves floating IPs, with a token or through token_proxy.rs  each load balancer
+//! certificate.rs   the leader orders certificates with acme.rs, all nodes load them
+//! account.rs       the account with the CA, which a lockout replaces
+//! challenge.rs     all answer the CA's HTTP challenges
+//! name_servers.rs  waits until the record of a DNS challenge is public
+//! status.rs        reports which of these tasks fail                           each load balancer
 //! ```
 
 mod account;
 mod acme;
-mod address;
 mod certificate;
 mod challenge;
 mod cloud;
 mod config;
+mod dns_failover;
 mod fitness;
+mod floating_ip_sites;
+mod floating_ips;
 mod leader;
 mod name_servers;
 mod probe;
-mod proxy;
-mod records;
-mod roster;
 mod sites;
 mod standby;
 mod status;
+mod token_proxy;
 mod watch;
 
-pub(crate) use address::way_to;
+pub(crate) use floating_ips::way_to;
 pub use status::{STATUS_FILE, Status, StatusError};
 
 use std::net::Ipv4Addr;
@@ -53,8 +53,8 @@ use crate::disks::read_json;
 use crate::guard::etcd::{Etcd, TlsFiles};
 use certificate::Certificates;
 use config::{Config, EtcdConfig};
+use dns_failover::Records;
 use leader::Election;
-use records::Records;
 use standby::Zone;
 use status::Board;
 use watch::Watch;
@@ -106,8 +106,8 @@ pub async fn run(path: &Utf8Path) -> Result<(), EntryError> {
     tokio::join!(
         Box::pin(watch.run(&etcd, &board)),
         Box::pin(zone.run(&etcd, &watch, &board)),
-        address::keep(&config, &watch, &zone, &board),
-        proxy::serve(&config),
+        floating_ips::keep(&config, &watch, &zone, &board),
+        token_proxy::serve(&config),
         lead(&config, &watch, &zone, Arc::clone(&etcd), &leads, &board),
         keep_certificate(&config, Arc::clone(&etcd), &leads, &board),
         board.publish(Utf8Path::new(STATUS_FILE)),

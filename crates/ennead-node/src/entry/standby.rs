@@ -1,5 +1,5 @@
 //! Holds the floating IP of another site in the same network zone while that site cannot serve.
-//! `roster.rs` decides who does.
+//! `floating_ip_sites.rs` decides who does.
 
 use std::net::Ipv4Addr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -10,12 +10,12 @@ use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::entry::ROSTER_LEASE_S;
 use futures::future::join_all;
 
-use super::address::{CHECK_MAX, MASTER_EVERY, configure, is_here, take, unconfigure};
 use super::cloud::Cloud;
 use super::config::{Address, Config};
 use super::fitness::{Fitness, count};
+use super::floating_ip_sites::{Line, Roster};
+use super::floating_ips::{CHECK_MAX, MASTER_EVERY, configure, is_here, take, unconfigure};
 use super::probe::{is_alive, probe};
-use super::roster::{Line, Roster};
 use super::status::Board;
 use super::watch::{Watch, sees_primary};
 use crate::guard::etcd::{Etcd, EtcdError, Keys, Part, Renewal, Txn};

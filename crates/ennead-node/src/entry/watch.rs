@@ -17,9 +17,9 @@ use futures::future::join_all;
 use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
-use super::address::{is_elected, is_here, is_in_network};
 use super::config::{Config, Peer, Record};
 use super::fitness::{Fitness, HEARD_FOR, Judge, Report, count};
+use super::floating_ips::{is_elected, is_here, is_in_network};
 use super::probe::{ANSWER_MAX, probe, publish};
 use super::status::Board;
 use crate::guard::bad_networks;

@@ -10,8 +10,8 @@
 
 use std::collections::BTreeSet;
 
-use ennead_guard::allow::{ClusterSnapshot, SyncKey};
 use ennead_guard::intent::Stored;
+use ennead_guard::may_fence::{ClusterSnapshot, SyncKey};
 use ennead_guard::{Holder, Intent, LeaseId};
 use ennead_model::NodeName;
 use serde_json::Value;

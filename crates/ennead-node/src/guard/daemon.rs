@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use ennead_guard::detect::Reach;
+use ennead_guard::disk_stall::Wal;
 use ennead_guard::message::Command;
-use ennead_guard::stall::Wal;
 use ennead_guard::votes::Vote;
 use ennead_guard::{Event, Evidence, Guard, Request};
 use ennead_host::clock::now;

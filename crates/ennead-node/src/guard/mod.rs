@@ -37,10 +37,11 @@ mod cache;
 pub(crate) mod cloud;
 mod cluster;
 mod daemon;
+mod dead_workers;
 mod echo;
 mod election;
 pub(crate) mod etcd;
-mod follow;
+mod follow_primary;
 pub(crate) mod haproxy;
 mod heartbeats;
 mod keys;
@@ -59,7 +60,6 @@ pub(crate) mod testing;
 #[cfg(test)]
 mod tests;
 mod volumes;
-mod workers;
 
 pub use load::{GuardError, load};
 pub use run::{forget_acts, hold, run};

@@ -1,7 +1,7 @@
 //! Reactions that one node's guard leaves for the guard of another node.
 
+use ennead_guard::after_fence::ReactionKind;
 use ennead_guard::fence::ReactionOrder;
-use ennead_guard::react::ReactionKind;
 use ennead_model::NodeName;
 use serde::{Deserialize, Serialize};
 

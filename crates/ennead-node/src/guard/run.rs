@@ -6,9 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use camino::Utf8Path;
+use ennead_guard::after_fence::{Balancers, Kernels, Postgres, Reaction};
 use ennead_guard::config::Config;
 use ennead_guard::heartbeat::Heartbeats;
-use ennead_guard::react::{Balancers, Kernels, Postgres, Reaction};
 use ennead_guard::words::domains;
 use ennead_guard::{Guard, Settings, Watched};
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
@@ -20,16 +20,13 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::cloud::Cloud;
 use super::daemon::Daemon;
-use super::echo;
 use super::etcd::{Etcd, EtcdError};
-use super::follow;
 use super::keys::KeyNames;
-use super::leader;
 use super::load::{GuardError, certificates};
 use super::reach::Prober;
 use super::store::Store;
 use super::tasks::{TaskEvent, Tasks};
-use super::{heartbeats, switchover, volumes, workers};
+use super::{dead_workers, echo, follow_primary, heartbeats, leader, switchover, volumes};
 use crate::notify;
 use sd_notify::NotifyState;
 
@@ -68,11 +65,11 @@ pub async fn run(
 
     let answering = tokio::spawn(serve(Arc::clone(&tasks), echoes));
     let switching = tokio::spawn(switchover::watch(Arc::clone(&tasks)));
-    let workers = tokio::spawn(workers::watch(Arc::clone(&tasks)));
+    let workers = tokio::spawn(dead_workers::watch(Arc::clone(&tasks)));
     let cache = tokio::spawn(super::cache::watch(tasks.config.node.clone()));
     let volumes = tokio::spawn(volumes::watch(Arc::clone(&tasks)));
     let leader = tokio::spawn(leader::keep_apart(Arc::clone(&tasks)));
-    let following = tokio::spawn(follow::follow(Arc::clone(&tasks)));
+    let following = tokio::spawn(follow_primary::follow(Arc::clone(&tasks)));
     let warming = Arc::clone(&tasks);
     let warming = tokio::spawn(async move { warming.cloud.keep_warm().await });
 

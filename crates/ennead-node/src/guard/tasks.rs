@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_components::haproxy::PUBLIC_SOCKET;
+use ennead_guard::after_fence::ReactionKind;
 use ennead_guard::config::Config;
 use ennead_guard::fence::ReactionOrder;
 use ennead_guard::heartbeat::Heartbeats;
-use ennead_guard::react::ReactionKind;
 use ennead_guard::{Event, LeaseId, Request};
 use ennead_host::clock::Stopwatch;
 use ennead_model::NodeName;

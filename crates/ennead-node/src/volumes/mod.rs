@@ -7,15 +7,15 @@
 mod backup;
 mod cluster;
 mod daemon;
-mod earlier;
 mod flush;
 mod frozen;
 mod locks;
+mod old_passphrase;
 mod repository;
 mod restic;
 mod restore;
+mod restore_test;
 mod snapshot;
-mod trial;
 mod unchanged;
 mod volume;
 mod waiting;

@@ -17,7 +17,8 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use super::restic::{self, Listing, Repository};
 use super::waiting::{LONG, Waiting};
 use super::{
-    Result, VolumeError, earlier, locks, missing, read_json, read_secret, snapshot, trial,
+    Result, VolumeError, locks, missing, old_passphrase, read_json, read_secret, restore_test,
+    snapshot,
 };
 
 /// Snapshots that one command removes. More may not fit in its arguments.
@@ -92,7 +93,7 @@ async fn move_backups(
     let mut result = Ok(());
     let sources = repositories(settings, volume, from, &old);
     for (source, target) in sources.iter().zip(repositories(settings, volume, to, &new)) {
-        result = result.and(earlier::move_all(source, &target, &waiting).await);
+        result = result.and(old_passphrase::move_all(source, &target, &waiting).await);
     }
     result
 }
@@ -169,7 +170,7 @@ async fn prove(repository: &Repository<'_>) -> Result<()> {
     repository
         .run(&repository.command(&["check", "--read-data", "--quiet", "--no-lock"]), &[])
         .await?;
-    trial::restore_sample(repository).await
+    restore_test::restore_sample(repository).await
 }
 
 /// Removes the locks of dead processes.

@@ -3,9 +3,10 @@
 //! Findings come from several sources: parsing the text, the placement of components
 //! ([`placement`]), quorums ([`quorum`]), failover of entries ([`entries`]), the platform's
 //! promises ([`promises`]), its cost ([`crate::cost`]), the exposure of SSH ([`exposure`]),
-//! leftovers of the lab ([`production`]), server sizes ([`room`]), the sites' [`distance`],
+//! leftovers of the lab ([`production`]), server sizes ([`capacity`]), the sites' [`distance`],
 //! [`supabase`]'s services, [`mail`], and each component's check of its own options.
 
+mod capacity;
 mod distance;
 mod entries;
 mod exposure;
@@ -14,7 +15,6 @@ mod placement;
 mod production;
 mod promises;
 mod quorum;
-mod room;
 mod supabase;
 
 use std::cmp::Reverse;
@@ -65,7 +65,7 @@ pub fn check_spec(spec: &Spec, places: &Places) -> Vec<Finding> {
     findings.extend(exposure::check_exposure(spec));
     findings.extend(distance::check_distance(&context));
     findings.extend(production::check_production(spec));
-    findings.extend(room::check_room(&context));
+    findings.extend(capacity::check_room(&context));
     findings.extend(mail::check_mail(spec));
     findings.extend(supabase::check_supabase(&spec.fleet));
     findings.extend(ALL.iter().flat_map(|component| component.check(&context)));

@@ -12,8 +12,8 @@ use ennead_model::{
 };
 
 use super::PlanInput;
-use super::entries::{plan_backups, plan_other_objects};
 use super::firewalls::{firewall_of, plan_firewalls};
+use super::ips_dns_and_volumes::{plan_backups, plan_other_objects};
 use super::objects::{is_ours, network_name, platform_labels, server_labels, ssh_key_name};
 use super::placement::place_new_servers;
 use super::step::{action_id, cloud_step, object_id, server_id};

@@ -5,7 +5,7 @@
 
 use ennead_model::{Health, Inventory, Known, Plan, Step, StepAction};
 
-use super::retire::{dropped, is_silent};
+use super::retire_or_replace::{dropped, is_silent};
 use super::{PlanInput, plan};
 
 /// Returns whether the plan sends orders only to instances that look unhealthy, although their last

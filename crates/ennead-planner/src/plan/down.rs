@@ -4,7 +4,7 @@
 use ennead_model::plan::PLAN_FORMAT_VERSION;
 use ennead_model::{CloudAction, Inventory, Plan, Step, StepId};
 
-use super::entries::{deletions_of_names, full_name};
+use super::ips_dns_and_volumes::{deletions_of_names, full_name};
 use super::objects::is_ours;
 use super::step::{action_id, cloud_step, server_id};
 

@@ -2,60 +2,60 @@
 //! decisions.
 //!
 //! ```text
-//! fleet + options ──► cloud.rs ──► missing objects, servers that differ
-//!                   firewalls.rs ► what is open to the internet
-//! inventory ────────► nodes.rs ──► which component on which node needs a new order, and why
-//!                     causes.rs ─► what a new order changes, in words
-//!                     binary.rs ─► nodes with another ennead, and daemons that run an old one
-//!                     hold.rs  ──► what must wait while a node does not answer
-//!                     order.rs ──► what waits for what, gates, risks, deadlines
-//!                     dropped.rs ► servers that the spec no longer has
-//!                     retire.rs ─► how they hand over first
-//!                     leave.rs ──► components that the spec no longer has on a node
-//!                     entries.rs ► floating IPs, names, volumes and backups
-//!                     price.rs ──► what replacing a server costs
-//!                     doubt.rs ──► whether to observe again before the steps
-//!                     repair.rs ─► what may still be done after a step has failed
-//!                     upgrade.rs ► other versions of ennead and of Kubernetes
+//! fleet + options ──► cloud.rs ────────────────► missing objects, servers that differ
+//!                     firewalls.rs ────────────► what is open to the internet
+//! inventory ────────► nodes.rs ────────────────► which components need a new order, and why
+//!                     causes.rs ───────────────► what a new order changes, in words
+//!                     upgrade_binary.rs ───────► nodes and daemons with another ennead
+//!                     hold.rs ─────────────────► what must wait while a node does not answer
+//!                     order.rs ────────────────► what waits for what, gates, risks, deadlines
+//!                     delete_servers.rs ───────► servers that the spec no longer has
+//!                     retire_or_replace.rs ────► how they hand over first
+//!                     remove_components.rs ────► components that the spec no longer has on a node
+//!                     ips_dns_and_volumes.rs ──► floating IPs, names, volumes and backups
+//!                     price.rs ────────────────► what replacing a server costs
+//!                     doubt.rs ────────────────► whether to observe again before the steps
+//!                     after_failure.rs ────────► what may still be done after a step has failed
+//!                     upgrade.rs ──────────────► other versions of ennead and of Kubernetes
 //! ```
 //!
-//! `operate.rs` plans operations that take one node after another out of use: maintenance, updates
-//! and other server types. `recover.rs` plans the recovery of lost data. Both build their steps
-//! with `sequence.rs`.
+//! `update_and_maintenance.rs` plans operations that take one node after another out of use:
+//! maintenance, updates and other server types. `disaster_recovery.rs` plans the recovery of lost
+//! data. Both build their steps with `sequence.rs`.
 //!
 //! Pure: the same input gives the same plan. A node that does not answer gets only a step that
 //! waits until it can be reached; the next plan decides what it needs. So the response to every
 //! crash and every uncertainty is the same: observe and plan again.
 
-mod aliases;
-mod binary;
+mod after_failure;
 mod causes;
 mod cloud;
+mod delete_servers;
+mod disaster_recovery;
+mod dns_drain;
 mod doubt;
 mod down;
-mod dropped;
-mod entries;
 mod firewalls;
-mod gates;
+mod health_gates;
 mod hold;
-mod leave;
+mod ips_dns_and_volumes;
 mod move_volumes;
 mod nodes;
 pub mod objects;
-mod operate;
 mod order;
 mod placed_volumes;
 mod placement;
 mod price;
-mod recover;
+mod remove_components;
 mod render;
-mod repair;
-mod retire;
+mod retire_or_replace;
+mod route_dns;
 mod sequence;
-mod steer;
 mod step;
 mod take_out;
+mod update_and_maintenance;
 mod upgrade;
+mod upgrade_binary;
 mod user_data;
 
 use std::collections::BTreeSet;
@@ -66,19 +66,21 @@ use ennead_model::{Fingerprints, Fleet, Inventory, NodeName, NodeOrder, Plan};
 
 use nodes::Standing;
 
+pub use after_failure::{Failures, left_undone, repair_plan};
+pub use disaster_recovery::{
+    promote_plan, recover_etcd_plan, restore_plan, restores, switchover_plan, until_it_leads,
+};
 pub use doubt::is_only_doubt;
 pub use down::down_plan;
 pub use firewalls::{WantedFirewall, wanted_firewalls};
 pub use move_volumes::move_volume_plan;
-pub use operate::{UPDATE, maintenance_plan, node_by_node, resize_plan, update_plan};
 pub use placement::GROUP_SERVERS_MAX;
-pub use recover::{
-    promote_plan, recover_etcd_plan, restore_plan, restores, switchover_plan, until_it_leads,
-};
 pub use render::render_plan;
-pub use repair::{Failures, left_undone, repair_plan};
-pub use retire::{RETIREMENT, needs_stock, replace_plan, with_departing};
+pub use retire_or_replace::{RETIREMENT, needs_stock, replace_plan, with_departing};
 pub use take_out::MAINTENANCE;
+pub use update_and_maintenance::{
+    UPDATE, maintenance_plan, node_by_node, resize_plan, update_plan,
+};
 pub use upgrade::UPGRADE;
 pub use user_data::user_data;
 
@@ -120,7 +122,7 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
         return whole;
     }
 
-    let installs = binary::install_steps(input);
+    let installs = upgrade_binary::install_steps(input);
     whole.steps.retain(|step| installs.iter().all(|install| install.id != step.id));
     whole.steps.splice(..0, installs);
 
@@ -131,10 +133,10 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
         }
     }
 
-    whole.steps.extend(binary::restart_plan(input).steps);
+    whole.steps.extend(upgrade_binary::restart_plan(input).steps);
     whole.steps.extend(upgrade::workers_plan(input).steps);
     whole.steps.extend(upgrade::finish(input));
-    whole.steps.extend(leave::leave_plan(input).steps);
+    whole.steps.extend(remove_components::leave_plan(input).steps);
     whole.steps.extend(move_volumes::gather_plan(input).steps);
     whole.steps.extend(resize_plan(input).steps);
     whole.steps.splice(..0, upgrade::begin(input));
@@ -148,13 +150,13 @@ pub fn whole_plan(input: &PlanInput<'_>) -> Plan {
 /// `may_switch_off` is true and no node is blocked.
 pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
     let mut next = plan(input);
-    let installs = binary::install_steps(input);
+    let installs = upgrade_binary::install_steps(input);
     if !installs.is_empty() && next.blocked.is_empty() {
         next.steps = installs;
     }
 
     if next.is_empty() {
-        next = binary::restart_plan(input);
+        next = upgrade_binary::restart_plan(input);
     }
     if next.is_empty() {
         next = upgrade::workers_plan(input);
@@ -163,7 +165,7 @@ pub fn next_plan(input: &PlanInput<'_>, may_switch_off: bool) -> Plan {
         next.steps = upgrade::finish(input);
     }
     if next.is_empty() {
-        next = leave::leave_plan(input);
+        next = remove_components::leave_plan(input);
     }
     if next.is_empty() {
         next = move_volumes::gather_plan(input);
@@ -191,9 +193,10 @@ pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Pl
     let mut plan = converge_plan(input, components);
 
     let fleet = with_departing(input.fleet, input.inventory);
-    let departing = retire::dropped(input.fleet, input.inventory);
-    let departing = departing
-        .filter_map(|(name, server)| Some((retire::heir(input, server), &fleet.node(name)?.name)));
+    let departing = retire_or_replace::dropped(input.fleet, input.inventory);
+    let departing = departing.filter_map(|(name, server)| {
+        Some((retire_or_replace::heir(input, server), &fleet.node(name)?.name))
+    });
     let departing: Vec<_> = departing.collect();
 
     // A new node that needs a departing server's address or volume waits until that server is gone.
@@ -207,7 +210,7 @@ pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Pl
     if let Some((_, name)) = departing.iter().min_by_key(|(heir, _)| heir.is_none())
         && plan.steps.is_empty()
     {
-        let retire = retire::retire_plan(input, components, name);
+        let retire = retire_or_replace::retire_plan(input, components, name);
         plan.steps = retire.steps;
         plan.blocked.extend(retire.blocked);
     }
@@ -225,14 +228,14 @@ pub fn plan_with(input: &PlanInput<'_>, components: &[&'static Component]) -> Pl
 /// removed takes two, and so does a new binary. The end of an upgrade takes two. The rest allows
 /// for concurrent changes.
 pub fn rounds_max(fleet: &Fleet, inventory: &Inventory) -> u32 {
-    retire::dropped(fleet, inventory).fold(12, |rounds, _| rounds + 2)
+    retire_or_replace::dropped(fleet, inventory).fold(12, |rounds, _| rounds + 2)
 }
 
 fn converge_plan(spec: &PlanInput<'_>, components: &[&'static Component]) -> Plan {
-    let leaving = leave::leaving(spec, components);
-    let mut blocked = leave::refuse(spec, components);
+    let leaving = remove_components::leaving(spec, components);
+    let mut blocked = remove_components::refuse(spec, components);
 
-    let fleet = operate::current_fleet(spec, components);
+    let fleet = update_and_maintenance::current_fleet(spec, components);
     let input = &PlanInput { fleet: &fleet, ..*spec };
     let context = input.context();
     let cloud = cloud::plan_cloud(input);
@@ -245,12 +248,12 @@ fn converge_plan(spec: &PlanInput<'_>, components: &[&'static Component]) -> Pla
     nodes.ignored = nodes.standings.iter().filter(is_ignored).map(|(key, _)| key.clone()).collect();
     hold::hold_back(&mut nodes, components);
 
-    let mut dropped = dropped::plan_dropped(spec, &context, components, &nodes, &cloud);
+    let mut dropped = delete_servers::plan_dropped(spec, &context, components, &nodes, &cloud);
     blocked.extend(cloud.blocked.iter().cloned());
     blocked.append(&mut nodes.blocked);
     blocked.extend(dropped.blocked.iter().cloned());
 
-    let (steps, refused) = entries::plan_dropped_objects(spec, &cloud);
+    let (steps, refused) = ips_dns_and_volumes::plan_dropped_objects(spec, &cloud);
     // A node that has yet to hand over still uses its address and its volume.
     if fleet.nodes.len() == spec.fleet.nodes.len() {
         dropped.late.extend(steps);

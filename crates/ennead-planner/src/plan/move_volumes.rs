@@ -21,10 +21,10 @@ use ennead_model::{
 
 use super::PlanInput;
 use super::objects::volume_name;
-use super::operate::current_fleet;
-use super::retire::RETIREMENT;
+use super::retire_or_replace::RETIREMENT;
 use super::sequence::{Added, Steps};
 use super::take_out::MAINTENANCE;
+use super::update_and_maintenance::current_fleet;
 
 /// Timeout in seconds for mounting or unmounting, besides the time that applications have to stop.
 const MOUNT_S: u32 = 300;

@@ -12,7 +12,7 @@ use ennead_model::{
     NodeOrder, Notice, Observation, Ref, RefKind, ResolveError, Risk, Role, ServerFacts,
 };
 
-use super::retire::{RETIREMENT, has_a_role};
+use super::retire_or_replace::{RETIREMENT, has_a_role};
 use super::{PlanInput, causes};
 
 /// The observed state of an instance.

@@ -21,7 +21,7 @@ use ennead_model::{
 };
 
 use super::cloud::CloudPart;
-use super::dropped::DroppedPart;
+use super::delete_servers::DroppedPart;
 use super::nodes::{Need, NodesPart, Standing};
 use super::step::{GATES_S, converge_id, reach_id, reach_step};
 

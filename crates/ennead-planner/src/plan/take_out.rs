@@ -1,4 +1,5 @@
-//! The steps that take a node out of use and put it back. `operate.rs` describes their order.
+//! The steps that take a node out of use and put it back. `update_and_maintenance.rs` describes
+//! their order.
 
 use ennead_components::postgres::HandOver;
 use ennead_components::{Subject, keepalived, kubernetes, order_for, postgres, prometheus};

@@ -13,12 +13,12 @@ use ennead_model::inventory::{LABEL_UPGRADE_FROM, LABEL_VERSION};
 use ennead_model::{Blocked, CloudAction, Known, Node, NodeName, Plan, Step, StepId, components};
 
 use super::PlanInput;
-use super::gates::HealthChecks;
+use super::health_gates::HealthChecks;
 use super::nodes::Need;
-use super::operate::current_fleet;
 use super::sequence::Steps;
 use super::step::{cloud_step, server_id};
 use super::take_out::{MAINTENANCE, ongoing_operation};
+use super::update_and_maintenance::current_fleet;
 use crate::version::{Difference, OWN, Versions};
 
 /// Value of the maintenance label of a worker that gets a new minor version of Kubernetes.

@@ -8,14 +8,14 @@ use ennead_host::{Command, FileWrite, Host as _, SshHost, files};
 use ennead_model::{DatabaseName, NodeName, components, sha256_hex};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
-use ennead_transfer::job::DUMP;
+use ennead_transfer::import::DUMP;
 use futures::future::{join_all, try_join_all};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
+use crate::disk_space::Disks;
 use crate::progress::tell_while;
 use crate::session::Session;
-use crate::space::Disks;
 
 /// The jobs' directories are below this one. It belongs to root, so no job can put a link in place
 /// of its own.

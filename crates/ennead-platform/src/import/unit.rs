@@ -10,15 +10,15 @@ use ennead_host::{Command, Host as _};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::units::size;
-use ennead_transfer::job::{Order, Task};
+use ennead_transfer::import::{Order, Task};
 use ennead_transfer::{Event, Facts, Source};
 use ennead_vault::random_password;
 use serde_json::json;
 
 use super::Job;
 use crate::database::{ask, identifier};
+use crate::disk_space::Disks;
 use crate::progress::say_with_time;
-use crate::space::Disks;
 
 const PAUSE: Duration = Duration::from_millis(500);
 /// After this long without a line, the size of the database is shown.

@@ -1,5 +1,6 @@
 //! Prepares Supabase's database, and finds what is unprotected there.
 
+pub mod migrations;
 mod project;
 
 use std::collections::BTreeMap;

@@ -3,7 +3,6 @@
 mod access;
 mod config;
 mod keys;
-mod migrations;
 mod project;
 #[cfg(test)]
 mod tests;
@@ -20,13 +19,12 @@ use toml::{Spanned, Table, Value};
 
 pub use self::access::Access;
 use self::config::{Settings, TEMPLATE_ADDRESS, TEMPLATE_DIRECTORY};
-pub use self::migrations::{ExtensionStep, Migration, Migrations};
 pub use self::project::Project;
 use crate::entries::read_name;
 use crate::text::Section;
 
 /// The place of findings about a project.
-const PROJECT_KEY: &str = "supabase.project";
+pub const PROJECT_KEY: &str = "supabase.project";
 
 /// Returns the tables that `[supabase]` adds to the spec, findings about them, and what the project
 /// closes; nothing without `[supabase]`.

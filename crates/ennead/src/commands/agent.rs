@@ -13,11 +13,11 @@ use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
 use ennead_node::{
-    availability, bypass, commands, disks, entry, pools, probe, restore, scripts, volumes,
+    availability, bypass, commands, disks, entry, partial_restore, pools, probe, scripts, volumes,
 };
 use ennead_platform::supabase::migrate;
-use ennead_transfer::restore::load;
-use ennead_transfer::{Event, job};
+use ennead_transfer::partial_restore::load;
+use ennead_transfer::{Event, import};
 use secrecy::ExposeSecret as _;
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncWriteExt as _, BufReader};
@@ -103,7 +103,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
 
 async fn import() -> Result<Exit, CommandError> {
     let report = |event: Event| ui::line(serde_json::json!(event).to_string());
-    let is_done = Box::pin(job::run(&read_input()?, &report)).await;
+    let is_done = Box::pin(import::run(&read_input()?, &report)).await;
     Ok(if is_done { Exit::Done } else { Exit::ApplyFailed })
 }
 
@@ -233,7 +233,7 @@ async fn run_volumes(command: &NodeVolumesCommand) -> Result<(), CommandError> {
 async fn run_restore() -> Result<(), CommandError> {
     let order = read_input()?;
     let run = async |stop: &CancellationToken| {
-        restore::run(&order, stop).await.map_err(|failure| anyhow::anyhow!(failure.message))
+        partial_restore::run(&order, stop).await.map_err(|failure| anyhow::anyhow!(failure.message))
     };
     run_service(run).await
 }

@@ -8,7 +8,7 @@ use ennead_host::{clock, environment};
 use ennead_model::{AppName, PersonName};
 use ennead_platform::Global;
 use ennead_platform::session::Session;
-use ennead_spec::people::parse_expires;
+use ennead_spec::vpn_users::parse_expires;
 use ennead_terminal::units::minute;
 use ennead_vault::new_ssh_key;
 

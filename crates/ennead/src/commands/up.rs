@@ -22,7 +22,7 @@ use ennead_platform::session::{
     AuditRun, ChangeLock, Session, add_walk, cancelled_by_ctrl_c, nothing_yet,
 };
 use ennead_platform::{
-    Global, leaders, new_volumes, partial, passphrases, purchase, restore, status, supabase,
+    Global, leaders, new_volumes, partial_restore, passphrases, purchase, restore, status, supabase,
 };
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
@@ -169,7 +169,7 @@ async fn require_safe(session: &Session, round: &Round, args: &UpArgs) -> Result
         session.require_newest().await?;
         routes::require_all_apps(session, &round.inventory, &intended).await?;
     }
-    partial::refuse_disturbing(session, &intended).await?;
+    partial_restore::refuse_disturbing(session, &intended).await?;
     leaders::require_a_majority(session, &round.inventory).await?;
     leaders::require_a_primary(session, &round.inventory).await
 }

@@ -6,7 +6,7 @@ use ennead_model::{Node, PersonName, Ref, RefKind, RefResolver as _, SiteName, c
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, Session, check_spec};
 use ennead_spec::Spec;
-use ennead_spec::people::{People, parse_expires};
+use ennead_spec::vpn_users::{People, parse_expires};
 use ennead_terminal::units::ago;
 use ennead_vault::new_wireguard_key;
 use jiff::Timestamp;

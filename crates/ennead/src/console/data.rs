@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ennead_components::backup::restore::restore_test::Outcome;
-use ennead_console::report::Section;
+use ennead_console::audit_report::Section;
 use ennead_console::view::{Database, Repository, Tone};
 use ennead_host::clock::{self, pause_for};
 use ennead_model::{Role, components};

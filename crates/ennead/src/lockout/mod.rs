@@ -13,7 +13,7 @@ pub(crate) mod advice;
 use std::collections::BTreeSet;
 
 use ennead_audit::{Tally, Verdict};
-use ennead_deploy::renew;
+use ennead_deploy::renew_secrets;
 use ennead_host::{Command, clock};
 use ennead_model::components;
 use ennead_platform::progress::{say_with_time, tell_while};
@@ -158,7 +158,8 @@ impl Step<'_> {
             try_join_all(nodes.map(|node| ssh::end_other_connections(&session, node))).await?;
             Box::pin(people::revoke_deploy_keys(&session)).await?;
         }
-        let renewing = session.audited("renew secrets of applications", 1, renew::all(&session));
+        let renewing =
+            session.audited("renew secrets of applications", 1, renew_secrets::all(&session));
         tell_while("giving applications their secrets", Box::pin(renewing)).await?;
 
         if phase != TrustPhase::Single {

@@ -14,7 +14,7 @@ use ennead_platform::Global;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::{OperatorVault, Session, vault_error};
 use ennead_platform::ssh::{other_keys, split_key};
-use ennead_spec::people::People;
+use ennead_spec::vpn_users::People;
 use ennead_spec::without_ssh_keys;
 use ennead_vault::Reach;
 use futures::future::join_all;

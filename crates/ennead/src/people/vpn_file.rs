@@ -2,7 +2,7 @@
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
-use ennead_spec::people::{People, PeopleError};
+use ennead_spec::vpn_users::{People, PeopleError};
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;

@@ -5,7 +5,7 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use ennead_database::{Password, Text};
-use ennead_spec::{Migration, Migrations};
+use ennead_platform::supabase::migrations::{Migration, Migrations};
 use ennead_transfer::Source;
 use ennead_transfer::supabase::{Project, Storage, import};
 use tempfile::TempDir;

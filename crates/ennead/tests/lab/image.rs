@@ -7,7 +7,7 @@ use camino::Utf8PathBuf;
 use ennead_components::components_of;
 use ennead_database::superuser::Request;
 use ennead_model::{Catalogue, NodeAction};
-use ennead_spec::{ExtensionStep, Migrations};
+use ennead_platform::supabase::migrations::{ExtensionStep, Migrations};
 
 use crate::support::{command_output, require_a_machine_for_servers};
 

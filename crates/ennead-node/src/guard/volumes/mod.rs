@@ -1,4 +1,5 @@
-//! Moves the volumes of applications away from a dead worker. [`ennead_guard::rescue`] decides.
+//! Moves the volumes of applications away from a dead worker. [`ennead_guard::move_volumes`]
+//! decides.
 //!
 //! Every guard beside an API server asks the workers which volumes they have. The answers only
 //! decide when to query the cloud, whose API is rate-limited.

@@ -18,7 +18,7 @@ use ennead_components::kubernetes::kubectl;
 use ennead_components::kubernetes::pod_volumes::label;
 use ennead_guard::ServerId;
 use ennead_guard::message::{ActionState, ApiAnswer, ServerStatus};
-use ennead_guard::rescue::{Step, Volume, Worker, next_step};
+use ennead_guard::move_volumes::{Step, Volume, Worker, next_step};
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::clock::{Stopwatch, timeout, wait_until};
 use ennead_host::{Host as _, LocalHost};

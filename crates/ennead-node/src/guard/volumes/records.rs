@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_guard::timing::ACTS_WINDOW_MS;
-use ennead_guard::{LeaseId, rescue};
+use ennead_guard::{LeaseId, move_volumes};
 use ennead_model::NodeName;
 
 use super::Watch;
@@ -47,7 +47,7 @@ impl Watch<'_> {
         let mut watching = self.names_below(keys.votes()).await?;
         watching.retain(|it| it != worker.as_str() && self.volumes.watchers.contains(it.as_str()));
         let silent = self.names_below(keys.silent(worker)).await?;
-        Ok(rescue::is_dead(&silent, &watching, near))
+        Ok(move_volumes::is_dead(&silent, &watching, near))
     }
 
     async fn names_below(&self, prefix: String) -> Result<BTreeSet<String>, String> {

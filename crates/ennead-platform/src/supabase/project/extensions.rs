@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use ennead_components::postgres::extensions;
 use ennead_database::Text;
 use ennead_database::superuser::Extension;
-use ennead_spec::{ExtensionStep, Migration};
 use ennead_terminal::error::CommandError;
 use serde_json::json;
 
 use super::{Owner, failure};
 use crate::database::{ask, create_extension, identifier};
+use crate::supabase::migrations::{ExtensionStep, Migration};
 use crate::supabase::{database, run_as_owner};
 
 impl Owner<'_> {

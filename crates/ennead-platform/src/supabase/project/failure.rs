@@ -1,10 +1,11 @@
 //! Says where a migration has failed, and what to do about it.
 
 use ennead_host::{Output, one_line};
-use ennead_spec::Migration;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
 use serde::{Deserialize, Serialize};
+
+use crate::supabase::migrations::Migration;
 
 /// Why a migration is not applied, with the errors of `psql`.
 #[derive(Serialize, Deserialize)]

@@ -5,7 +5,7 @@ use ennead_audit::{AuditLog, Ending, Verdict, runs};
 use ennead_components::supabase::REST;
 use ennead_database::{Connection, Error, Text};
 use ennead_model::{Finding, Severity};
-use ennead_spec::{Migrations, Spec};
+use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
 use serde_json::json;
@@ -13,6 +13,7 @@ use serde_json::json;
 use super::{Owner, Project, has_tables};
 use crate::database::{exists, owner, primary};
 use crate::session::Session;
+use crate::supabase::migrations::Migrations;
 use crate::supabase::{NAMES_MAX, database, run_as_owner};
 use crate::{Global, findings, paths};
 

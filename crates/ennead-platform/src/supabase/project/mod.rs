@@ -14,13 +14,13 @@ use ennead_components::supabase::{DATABASE, STORAGE};
 use ennead_database::{Connection, Identifier};
 use ennead_host::Command;
 use ennead_model::{App, NodeName, Severity};
-use ennead_spec::{Migration, Migrations};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use super::migrations::{Migration, Migrations};
 use super::{database, is_in_spec, run_as_owner, uses_database};
 use crate::database::{exists, owner, primary};
 use crate::progress::{say_with_time, tell_while};

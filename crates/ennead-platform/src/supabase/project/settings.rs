@@ -1,11 +1,11 @@
 //! Asks the superuser for the settings in a project's migrations.
 
 use ennead_database::superuser::{Request, RoleSetting};
-use ennead_spec::Migration;
 use ennead_terminal::error::CommandError;
 
 use super::{Owner, failure};
 use crate::database::ask;
+use crate::supabase::migrations::Migration;
 
 impl Owner<'_> {
     /// Lets a migration store its settings in `app.*`.

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use ennead_audit::{Ending, Run, Verdict};
 use ennead_components::backup::restore::restore_test::Outcome;
 use ennead_components::{InstanceStatus as _, disks};
-use ennead_console::report::{Report, Section};
+use ennead_console::audit_report::{Report, Section};
 use ennead_host::{clock, files};
 use ennead_model::{Inventory, Known, components};
 use ennead_platform::progress::tell_while;

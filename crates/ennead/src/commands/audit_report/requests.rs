@@ -1,6 +1,6 @@
 //! The report's section on requests. It shows errors that an application's health path does not.
 
-use ennead_console::report::Section;
+use ennead_console::audit_report::Section;
 use ennead_platform::metrics::{named, query};
 use ennead_platform::session::Session;
 

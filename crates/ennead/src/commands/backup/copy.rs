@@ -15,7 +15,7 @@ use ennead_platform::Global;
 use ennead_platform::backups::copy_nodes;
 use ennead_platform::copy::{copy_of, find};
 use ennead_platform::database::primary;
-use ennead_platform::partial::{self, Attempt, Found, Job};
+use ennead_platform::partial_restore::{self, Attempt, Found, Job};
 use ennead_platform::restore_target::target;
 use ennead_platform::session::{ChangeLock, Session};
 use ennead_terminal::units::minute;
@@ -54,9 +54,9 @@ pub(super) async fn run(
     let (command, is_partial) = (command_line(args, time), !args.into_copy);
     let mut attempt = 0;
     let found = if is_partial {
-        partial::find_trusted(session).await
+        partial_restore::find_trusted(session).await
     } else {
-        partial::find(session).await
+        partial_restore::find(session).await
     };
     if let Some(Found { job, .. }) = found.last()
         && job.ticket.command == command
@@ -81,7 +81,8 @@ pub(super) async fn run(
 
     let existing = if is_partial && time.is_none() { Some(existing(session).await?) } else { None };
     let primary = if is_partial { Some(primary(session).await?) } else { None };
-    partial::require_support(session, &nodes.iter().chain(&primary).collect::<Vec<_>>()).await?;
+    partial_restore::require_support(session, &nodes.iter().chain(&primary).collect::<Vec<_>>())
+        .await?;
 
     let object = match (&primary, &args.database, &table) {
         (Some(node), Some(name), _) => Some(database::confirmed(session, node, name, args).await?),
@@ -139,8 +140,8 @@ async fn until_ctrl_c(
 
 /// Fails while another restore runs. Shows and removes those that have ended unseen.
 async fn make_way(session: &Session) -> Result<(), CommandError> {
-    let found = partial::find(session).await;
-    partial::refuse_running(&found)?;
+    let found = partial_restore::find(session).await;
+    partial_restore::refuse_running(&found)?;
     for Found { job, .. } in &found {
         show_earlier(job).await?;
     }
@@ -150,9 +151,9 @@ async fn make_way(session: &Session) -> Result<(), CommandError> {
 /// Like [`make_way`], but what a backup node reports holds up only that node, because it may lie.
 /// Returns those that are held up, and fails if they all are.
 async fn busy_nodes(session: &Session, nodes: &[NodeName]) -> Result<Vec<NodeName>, CommandError> {
-    partial::refuse_running(&partial::find_trusted(session).await)?;
+    partial_restore::refuse_running(&partial_restore::find_trusted(session).await)?;
 
-    let (found, mut busy) = (partial::find(session).await, Vec::new());
+    let (found, mut busy) = (partial_restore::find(session).await, Vec::new());
     for Found { job, is_running } in &found {
         let show = clock::timeout(STOP_MAX, Box::pin(show_earlier(job)));
         if *is_running || !matches!(show.await, Some(Ok(()))) {
@@ -163,7 +164,7 @@ async fn busy_nodes(session: &Session, nodes: &[NodeName]) -> Result<Vec<NodeNam
     }
 
     if nodes.iter().all(|node| busy.contains(node)) {
-        partial::refuse_running(&found)?;
+        partial_restore::refuse_running(&found)?;
     }
     Ok(busy)
 }
@@ -207,7 +208,7 @@ impl<'a> Restore<'a> {
         make: Option<Make>,
     ) -> Result<(Job<'a>, End), CommandError> {
         let attempt = Attempt { ticket, make, wanted: self.wanted.as_ref() };
-        let (job, failure) = partial::start(self.session, attempt).await;
+        let (job, failure) = partial_restore::start(self.session, attempt).await;
         drop(lock);
 
         let end = match failure {
@@ -260,12 +261,13 @@ impl<'a> Restore<'a> {
 
         let end = Err(Failure::new(Cause::Other, "no copy could be made")
             .hint("`ennead backup list` shows what can be restored"));
-        partial::record(session, &self.ticket, &end).await.map(|()| end)
+        partial_restore::record(session, &self.ticket, &end).await.map(|()| end)
     }
 
     async fn lock_again(&self) -> Result<ChangeLock, CommandError> {
         let lock = self.session.lock("restore", true).await?;
-        partial::refuse_running(&partial::find_trusted(self.session).await).map(|()| lock)
+        partial_restore::refuse_running(&partial_restore::find_trusted(self.session).await)
+            .map(|()| lock)
     }
 }
 
@@ -275,7 +277,7 @@ pub(super) async fn stop(global: &Global) -> Result<Exit, CommandError> {
     session.find_nodes().await?;
 
     // All are told first: a backup node can report a restore that never ends.
-    let found = partial::find(session).await;
+    let found = partial_restore::find(session).await;
     for Found { job, is_running } in &found {
         if *is_running {
             job.interrupt().await;

@@ -8,7 +8,7 @@ use ennead_platform::operation::announce;
 use ennead_platform::restore::{decide, execute};
 use ennead_platform::restore_target::{parse_time, target};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
-use ennead_platform::{Global, partial};
+use ennead_platform::{Global, partial_restore};
 use ennead_terminal::confirm::require_name;
 use ennead_terminal::units::ago;
 use jiff::Timestamp;
@@ -42,7 +42,7 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
     // one replaces it.
     let lock = if args.dry_run { None } else { Some(session.lock("restore", false).await?) };
     if lock.is_some() {
-        partial::refuse_running(&partial::find_trusted(&session).await)?;
+        partial_restore::refuse_running(&partial_restore::find_trusted(&session).await)?;
     }
     let target = target(&session, time).await?;
     let plan = decide(&session, target).await?;

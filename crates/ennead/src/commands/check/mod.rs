@@ -6,6 +6,7 @@ mod survive;
 
 use ennead_model::Severity;
 use ennead_platform::progress::tell_while;
+use ennead_platform::supabase::migrations::Migrations;
 use ennead_platform::{Global, findings, session};
 use ennead_spec::Spec;
 
@@ -55,7 +56,7 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<Exit, Comma
 }
 
 fn project_findings(global: &Global, spec: &Spec) -> Vec<ennead_model::Finding> {
-    let mut findings = match ennead_spec::Migrations::of(spec, &global.spec) {
+    let mut findings = match Migrations::of(spec, &global.spec) {
         Ok(all) => all.findings(spec, &all.for_empty_database()),
         Err(unreadable) => vec![unreadable],
     };

@@ -8,14 +8,14 @@ use ennead_database::superuser::{
 use ennead_host::terminal;
 use ennead_platform::backups::{back_up, repositories};
 use ennead_platform::database::{ask, create_extension, exists, primary, shares};
+use ennead_platform::disk_space::Disks;
 use ennead_platform::import::{self, Job};
 use ennead_platform::operation::confirm;
-use ennead_platform::partial::refuse_restoring;
+use ennead_platform::partial_restore::refuse_restoring;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
-use ennead_platform::space::Disks;
 use ennead_terminal::units::size;
-use ennead_transfer::job::{Order, Task};
+use ennead_transfer::import::{Order, Task};
 use ennead_transfer::{Facts, OPEN_SOURCE, Source};
 use secrecy::ExposeSecret as _;
 
