@@ -1,6 +1,6 @@
 //! Tests the lab's daemon, and commands that need no booted servers.
 
-use crate::support::{Place, preset};
+use crate::support::{Exit, Place, preset};
 
 const REMEMBER: &[&str] = &["--remember-only"];
 
