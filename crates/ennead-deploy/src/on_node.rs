@@ -46,13 +46,14 @@ struct Answer {
 }
 
 /// Carries out the order on standard input, on this node. Returns the answer for the operator.
-pub async fn serve() -> Result<Value, CommandError> {
+/// Calls `on_order` once it has read the order, to print the empty line.
+pub async fn serve(on_order: fn()) -> Result<Value, CommandError> {
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).or_exit(Exit::Internal)?;
     // The parser's error could quote a secret.
     let order: Order = serde_json::from_str(&line)
         .map_err(|_| CommandError::usage("standard input is not an order for this version"))?;
-    ui::line("");
+    on_order();
 
     let (gateway, cluster) = match open_here() {
         Ok(opened) => opened,
@@ -113,7 +114,8 @@ async fn send(
     let mut text = Vec::new();
     let read = async {
         // Another version of ennead prints only an error about its usage, which is no progress.
-        if stdout.read_u8().await.is_ok() {
+        if let Ok(first) = stdout.read_u8().await {
+            text.push(first);
             let _ = tokio::join!(stdout.read_to_end(&mut text), show(node, stderr));
         }
     };

@@ -55,7 +55,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Volumes(command) => Box::pin(run_volumes(command)).await?,
         AgentCommand::Reach => commands::reach().await.or_exit(Exit::Internal)?,
         AgentCommand::Survey => ui::json(&survey::serve(&read_input::<Vec<_>>()?).await),
-        AgentCommand::RollOut => ui::json(&Box::pin(on_node::serve()).await?),
+        AgentCommand::RollOut => ui::json(&Box::pin(on_node::serve(|| ui::line(""))).await?),
         AgentCommand::Migration => commands::migration().await.or_exit(Exit::ApplyFailed)?,
         AgentCommand::MigrateProject { login } => migrate_project(login).await?,
         AgentCommand::Processes => ui::json(&read_input::<Processes>()?.read()),
