@@ -72,19 +72,22 @@ pub(crate) async fn add(global: &Global, name: &str, key: &str) -> Result<Exit, 
 
     let mut vault = OperatorVault::of(global, session.spec());
     let own = vault.files().own_recipients().map_err(|error| vault_error(&error))?;
-    let is_known = session.vault().recipients().any(|known| known == (name, key.as_str()));
+    let former = session.vault().recipients().find(|(_, known)| *known == key).map(|it| it.0);
     let adding = async {
         if !vault.exists()? {
             vault.open(false)?;
         }
         vault.files().add_recipient(name, &key).map_err(|error| vault_error(&error))
     };
-    if is_known {
+    if former == Some(name) {
         adding.await?;
         ui::line(format!("{name} is an operator already."));
     } else {
         session.audited(&format!("people add {name}"), 1, adding).await?;
         ui::line(format!("{name} is an operator now, and can read all secrets."));
+        if let Some(former) = former {
+            warn(&format!("this was the key of {former}, who is now listed as {name}"));
+        }
     }
 
     ui::line(format!("- {}", advice::share(global, &session)));
