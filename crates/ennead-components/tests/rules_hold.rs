@@ -62,6 +62,19 @@ fn nft_accepts_the_rules_and_always_lists_them_the_same() {
 }
 
 #[test]
+fn strangers_report_a_packet_as_too_big_only_for_public_ports() {
+    require_nft();
+
+    let root = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let mut unshare = Command::new("unshare");
+    unshare.args(["--net", "python3"]).arg(root.join("tests/too_big.py"));
+    let output = unshare.arg(root.join("src/firewall/templates/firewall.nft")).output().unwrap();
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "{errors}");
+    assert_eq!(String::from_utf8_lossy(&output.stdout), "https\n");
+}
+
+#[test]
 fn containers_reach_only_ports_for_containers() {
     require_nft();
 
