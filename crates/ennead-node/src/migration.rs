@@ -63,9 +63,9 @@ const CONTENTS: &str = "SELECT 'extension ' || extname FROM pg_extension
         WHERE datname = current_database() AND rolcanlogin AND pg_has_role(pg_roles.oid, datdba, 'MEMBER')
     UNION ALL SELECT nspname FROM pg_namespace WHERE nspname = 'ennead_import'";
 
-/// The database's OID, and its comment.
+/// The database's OID, and the start of its comment: the owner can make that a gigabyte long.
 const COMMENT: &str =
-    "SELECT unnest(ARRAY[oid::text, coalesce(shobj_description(oid, 'pg_database'), '')])
+    "SELECT unnest(ARRAY[oid::text, coalesce(substr(shobj_description(oid, 'pg_database'), 1, 100000), '')])
     FROM pg_database WHERE datname = current_database()";
 
 /// The input of `ennead node migration`. Its output is a list of texts.

@@ -10,14 +10,15 @@ use crate::{Error, Identifier};
 /// How such a line begins.
 pub const MIGRATED: &str = "ennead has migrated ";
 
-/// Removes these lines from the comment of one database, or of all.
+/// Removes these lines from the comment of one database, or of all. It keeps only the start of a
+/// huge comment, with which one owner could make the restore of all databases fail.
 pub(super) async fn forget(
     instance: &Instance<'_>,
     only: Option<&Identifier>,
 ) -> Result<(), Error> {
     let statements = r"SELECT format('COMMENT ON DATABASE %I IS %L', datname,
             regexp_replace(comment, '(^|\n)' || $1 || '[^\n]*', '', 'g'))
-        FROM pg_database, shobj_description(oid, 'pg_database') comment
+        FROM pg_database, substr(shobj_description(oid, 'pg_database'), 1, 100000) comment
         WHERE strpos(comment, $1) > 0 AND $2 IN ('', datname)";
     instance.postgres.run_each(statements, &[MIGRATED, only.map_or("", Identifier::as_str)]).await
 }

@@ -113,6 +113,17 @@ class Migrations(unittest.TestCase):
         sql("COMMENT ON DATABASE shop IS 'ennead has migrated api 3 in 1'")
         self.assertEqual(stamps(), [], "that stamp is another database's")
 
+    def test_only_the_start_of_a_huge_comment_is_read(self):
+        length = lambda: int(sql("SELECT length(shobj_description(oid, 'pg_database')) FROM pg_database WHERE datname = 'shop'"))
+        for change in [
+            lambda: ask({"Stamp": dict(app="api", digest="1")}),
+            lambda: run("ennead", "node", "database", "/tmp", stdin=json.dumps({"forget-migrations": None})),
+        ]:
+            sql("DO $$ BEGIN EXECUTE format('COMMENT ON DATABASE shop IS %L', E'ennead has migrated x\\n' || repeat('a', 1000000)); END $$")
+            change()
+            self.assertLess(length(), 101000)
+        sql("COMMENT ON DATABASE shop IS NULL")
+
 
 class Pools(unittest.TestCase):
     def setUp(self):
