@@ -17,6 +17,7 @@ from support import install, main_with_patroni, run, shell, start, wait_until
 
 # As in nodes.toml.
 PRIMARY, REPLICA, BALANCER, WORKER = "10.1.0.11", "10.1.0.12", "10.1.0.13", "10.1.0.21"
+PODS = "169.254.20.10"
 NAMES = {PRIMARY: "one", REPLICA: "two"}
 ADMIN, ROUTE = "/run/haproxy/admin.sock", "/var/lib/ennead-pooler/route.sock"
 CERTIFICATE = "openssl req -x509 -nodes -newkey rsa:2048 -subj /CN=own -addext subjectAltName=DNS:one,DNS:two -keyout own.key -out own.pem"
@@ -97,13 +98,14 @@ def prepare_proxies():
 
     # PostgreSQL stands in for PgBouncer, and for the port that counts connections.
     edit("/etc/haproxy/haproxy.cfg", r"\b(6432|5431)\b", "5432")
+    edit("/etc/ennead-pooler/route.cfg", r"\b5431\b", "5432")
     edit("/etc/haproxy/haproxy.cfg", r"inter \d+s", "inter 500ms")
     edit("/etc/haproxy/steer-reads.lua", r"msleep\(1000\)", f"msleep({1000 // SPEED})")
 
 
 def setUpModule():
     shell("ip link set lo up")
-    for address in [PRIMARY, REPLICA, BALANCER, WORKER, "169.254.20.10"]:
+    for address in [PRIMARY, REPLICA, BALANCER, WORKER, PODS]:
         shell(f"ip address add {address}/32 dev lo")
     run(*CERTIFICATE.split())
     start("etcd", "--data-dir=/tmp/etcd", "--unsafe-no-fsync", "--log-level=error")
@@ -128,12 +130,12 @@ def setUpModule():
 
 
 class Connecting(unittest.TestCase):
-    def first_byte(self, port, admin, server, meanwhile=lambda: None):
+    def first_byte(self, port, admin, server, meanwhile=lambda: None, host="127.0.0.1"):
         """Asks for TLS while the primary is silent, and has it marked down. Raises if the client is left hanging."""
         wait_until("it is up", lambda: re.search(f"^{server.replace('/', ',')},.*,UP,.*L7OK", tell(admin, "show stat"), re.M))
         drop = f"add table t; add chain t c {{ type filter hook input priority 0; }}; add rule t c ip daddr {PRIMARY} tcp dport 5432 tcp flags == syn drop"
         subprocess.run(["nft", drop], check=True)
-        with socket.create_connection(("127.0.0.1", port), timeout=30) as client:
+        with socket.create_connection((host, port), timeout=30) as client:
             client.send(bytes.fromhex("0000000804d2162f"))
             wait_until("it connects", lambda: re.search(r"srv=\S*one ", tell(admin, "show sess")))
             tell(admin, f"set server {server} health down")
@@ -159,14 +161,20 @@ class Connecting(unittest.TestCase):
         self.start_route()
         self.assertEqual(self.first_byte(5004, ROUTE, "primary/node-one"), b"N")
 
-    def test_a_poolers_login_finds_the_next_primary_across_a_reload(self):
+    def first_byte_across_a_reload(self, host, port):
         old = self.start_route()
 
         def reload():
             self.keep_down()
             self.start_route("-sf", str(old.pid))
 
-        self.assertEqual(self.first_byte(5004, ROUTE, "primary/node-one", reload), b"N")
+        return self.first_byte(port, ROUTE, "primary/node-one", reload, host)
+
+    def test_a_poolers_login_finds_the_next_primary_across_a_reload(self):
+        self.assertEqual(self.first_byte_across_a_reload("127.0.0.1", 5004), b"N")
+
+    def test_a_pods_session_finds_the_next_primary_across_a_reload(self):
+        self.assertEqual(self.first_byte_across_a_reload(PODS, 5432), b"N")
 
     def test_a_poolers_connection_to_a_former_primary_is_cut(self):
         self.start_route()
