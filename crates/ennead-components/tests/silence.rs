@@ -17,3 +17,10 @@ fn proxies_to_the_database_and_the_caches_have_keepalives_instead_of_timeouts() 
         assert!(has("option clitcpka") && has("option srvtcpka"), "{sessions}");
     }
 }
+
+/// Linux applies that timeout also to a peer that answers, but has no room for more data.
+#[test]
+fn a_database_that_reads_nothing_keeps_its_sessions() {
+    let route = include_str!("../src/pooler/templates/route.cfg");
+    assert!(!route.contains(" tcp-ut "));
+}

@@ -99,6 +99,7 @@ def prepare_proxies():
     # PostgreSQL stands in for PgBouncer, and for the port that counts connections.
     edit("/etc/haproxy/haproxy.cfg", r"\b(6432|5431)\b", "5432")
     edit("/etc/ennead-pooler/route.cfg", r"\b5431\b", "5432")
+    edit("/etc/ennead-pooler/hand-over.lua", r"msleep\(1000\)", f"msleep({1000 // SPEED})")
     edit("/etc/haproxy/haproxy.cfg", r"inter \d+s", "inter 500ms")
     edit("/etc/haproxy/steer-reads.lua", r"msleep\(1000\)", f"msleep({1000 // SPEED})")
 
@@ -182,6 +183,18 @@ class Connecting(unittest.TestCase):
         session = connect("127.0.0.1", 5004)
         self.keep_down()
         wait_until("the session is cut", lambda: not ask(session))
+
+    def test_a_session_from_before_a_reload_lasts_until_its_server_is_down(self):
+        old = self.start_route()
+        wait_until("the route runs", lambda: tell(ROUTE, "show info"))
+        session = connect(PODS, 5432)
+        new = self.start_route("-sf", str(old.pid))
+        wait_until("the new process runs", lambda: f"Pid: {new.pid}\n" in tell(ROUTE, "show info"))
+        self.assertTrue(ask(session, "SELECT true FROM pg_sleep(1.5)"))
+
+        self.keep_down()
+        wait_until("the session is cut", lambda: not ask(session), seconds=20)
+        old.wait(20)
 
 
 class Tests(unittest.TestCase):
