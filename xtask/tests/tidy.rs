@@ -321,7 +321,7 @@ const OFFERED: &[(&str, &str)] = &[
     ("kubernetes", "API_PORT Login NODE_PORTS cluster_prefix deploy_keys is_k3s k3s placement \
                     pod_volumes program"),
     ("kubelet", "KUBELET METRICS_PORT"),
-    ("backup", "Options PASSPHRASE Passphrase Repository Store is_on_volume repositories"),
+    ("backup", "Options PASSPHRASE Passphrase is_on_volume repositories"),
     ("volume_backup", "room_gb"),
     ("volumes", "PORT watchers"),
     ("logs", "PORT"),

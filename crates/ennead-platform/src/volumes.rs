@@ -15,6 +15,7 @@ use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
+use crate::backups::maker;
 use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 
@@ -228,13 +229,26 @@ pub async fn restore(
     run(session, worker, restore, &what).await.map(drop)
 }
 
-/// Synchronizes the backups between the bucket and its node. Does nothing without a bucket.
+/// Synchronizes the backups between the bucket and the first node that answers. Does nothing
+/// without a bucket.
 pub async fn copy_with_bucket(session: &Session) -> Result<(), String> {
     let repositories = backup::repositories(&session.spec().fleet, &session.spec().options.backup);
-    match repositories.iter().find(|it| it.store == backup::Store::S3) {
-        Some(bucket) => run_task(session, &bucket.node.name, Task::Copy).await,
-        None => Ok(()),
+    let bucket = repositories.into_iter().find(|it| it.store == backup::Store::S3);
+    let Some(mut bucket) = bucket else { return Ok(()) };
+    bucket.makers.retain(|node| node.components.contains(volume_backup::NAME));
+    if bucket.makers.is_empty() {
+        return Ok(());
     }
+
+    let (node, host) = maker(session.pool(), &bucket).await?;
+    run_task(session, node, Task::Copy).await?;
+    let report = Task::Copy.report(&host).await.map_err(|error| chain(&error))?;
+    if report.is_some_and(|it| it.has_left_bucket) {
+        return Err(format!(
+            "{node} leaves the bucket to a node that this machine cannot reach; see `ennead status`"
+        ));
+    }
+    Ok(())
 }
 
 /// Moves the backups that earlier passphrases encrypt, on every node. Returns the first error.

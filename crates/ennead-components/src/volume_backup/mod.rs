@@ -6,7 +6,9 @@ mod plan;
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_host::Host;
-use ennead_model::{Catalogue, ComponentName, Fleet, Node, VolumeName, components, sha256_hex};
+use ennead_model::{
+    Catalogue, ComponentName, Condition, Fleet, Node, VolumeName, components, sha256_hex,
+};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +26,7 @@ pub const PORT: u16 = 8433;
 pub const SETTINGS_PATH: &str = "/etc/ennead/volume-backup.json";
 /// Contains the values of the secret `backup-passphrase`, for [`backup::Passphrase::list`].
 pub const PASSPHRASE_PATH: &str = "/etc/ennead/volume-backup/secrets/passphrase";
-/// Contains the secret part of the bucket's key, on the node that copies backups there.
+/// Contains the secret part of the bucket's key, if there is a bucket.
 pub const BUCKET_SECRET_PATH: &str = "/etc/ennead/volume-backup/secrets/bucket";
 /// Contains a repository for each volume. The component's units see the directory at this path.
 pub const REPOSITORIES: &str = "/var/lib/ennead-volume-backups";
@@ -52,7 +54,6 @@ pub static COMPONENT: Component = Component {
 pub struct Settings {
     pub volumes: BTreeSet<VolumeName>,
     pub retention_days: u32,
-    /// The bucket, on the node that copies backups there.
     pub bucket: Option<Bucket>,
 }
 
@@ -66,6 +67,10 @@ pub struct Bucket {
     pub key: String,
     /// Whether its certificate is from the platform's CA.
     pub is_in_lab: bool,
+    /// The health checks of the nodes before this one. It leaves the bucket to any that passes,
+    /// because two nodes that create a repository at once damage it.
+    #[serde(default)]
+    pub earlier_nodes: Vec<Condition>,
 }
 
 /// Work on all repositories of a node. Each task is a unit, and runs without privileges.
@@ -134,6 +139,9 @@ pub struct Report {
     pub at: Timestamp,
     /// What failed, one line for each volume.
     pub errors: Vec<String>,
+    /// Whether it has left the bucket to an earlier node.
+    #[serde(default)]
+    pub has_left_bucket: bool,
 }
 
 /// The key to the backups of one volume. It says nothing about the keys of other volumes.

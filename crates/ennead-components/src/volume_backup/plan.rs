@@ -8,7 +8,7 @@ use super::{
     SCRATCH_MIB, SETTINGS_PATH, Settings, Task,
 };
 use crate::action::{directory, file, peers, secret_file, tcp, unit, unit_off};
-use crate::backup::{self, Store};
+use crate::backup;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::{Context, Declaration, Usage};
@@ -20,9 +20,6 @@ const SECRETS: &str = "/etc/ennead/volume-backup/secrets";
 const HEALTH_DEADLINE_S: u32 = 30;
 /// Memory of the server and of restic, in MiB. An estimate.
 const MEMORY_MIB: u32 = 128;
-/// When the tasks run, in systemd's syntax. The database's backups begin at full hours.
-const SCHEDULE: [(Task, &str); 3] =
-    [(Task::Copy, "*:0/15"), (Task::Expire, "02:30 UTC"), (Task::Prove, "Sun 05:30 UTC")];
 
 const CERTIFICATE: Purpose<'static> = Purpose {
     name: NAME.as_str(),
@@ -106,7 +103,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             unit_off("restic-rest-server.service"),
             unit(SERVER, OnChange::Restart, &watched),
         ],
-        ports: vec![tcp(PORT, peers(&[components::VOLUMES]), "backups of volumes")],
+        ports: vec![tcp(PORT, peers(&[components::VOLUMES, NAME]), "backups of volumes")],
         health: Some(answers(node)),
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: MEMORY_MIB,
@@ -119,7 +116,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         file(&server_path, render(&server)),
         file(&format!("{SYSTEM}/ennead-volume-repository@.service"), render(&task)),
     ]);
-    for (task, calendar) in SCHEDULE {
+    for (task, calendar) in &schedule(context, node) {
         let timer = format!("ennead-volume-{}.timer", task.name());
         let path = format!("{SYSTEM}/{timer}");
         declaration.files.push(file(&path, render(&Timer { calendar, unit: task.unit() })));
@@ -128,11 +125,25 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration
 }
 
+/// Returns when the tasks run, in systemd's syntax. The database's backups begin at full hours.
+fn schedule(context: &Context<'_>, node: &Node) -> [(Task, String); 3] {
+    // While an earlier node's server restarts, both use the bucket. So they begin a minute apart.
+    let minute = earlier_nodes(context, node).len();
+    [
+        (Task::Copy, format!("*:{minute}/15")),
+        (Task::Expire, format!("02:{} UTC", 30 + minute)),
+        (Task::Prove, format!("Sun 05:{} UTC", 30 + minute)),
+    ]
+}
+
+/// Returns the health checks of the nodes that come before this one in using the bucket.
+fn earlier_nodes(context: &Context<'_>, node: &Node) -> Vec<Condition> {
+    context.fleet.running(NAME).take_while(|it| it.name != node.name).map(answers).collect()
+}
+
 fn settings_files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
     let (fleet, options) = (context.fleet, &context.options.backup);
-    let copies = |it: &backup::Repository<'_>| it.store == Store::S3 && it.node.name == node.name;
-    let is_copier = backup::repositories(fleet, options).iter().any(copies);
-    let bucket = options.bucket_in(fleet).filter(|_| is_copier);
+    let bucket = options.bucket_in(fleet);
 
     let settings = Settings {
         volumes: fleet.app_volumes().into_keys().cloned().collect(),
@@ -142,6 +153,7 @@ fn settings_files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
             region: bucket.region.clone(),
             key: bucket.key.clone(),
             is_in_lab: bucket.is_in_lab,
+            earlier_nodes: earlier_nodes(context, node),
         }),
     };
     let secret =

@@ -17,15 +17,21 @@ use ring::digest::{SHA1_FOR_LEGACY_USE_ONLY, digest};
 use super::restic::{self, Listing, Repository};
 use super::waiting::{LONG, Waiting};
 use super::{
-    Result, VolumeError, earlier, locks, missing, read_json, read_secret, snapshot, trial,
+    Result, VolumeError, earlier, host, locks, missing, read_json, read_secret, snapshot, trial,
 };
+use crate::condition;
 
 /// Snapshots that one command removes. More may not fit in its arguments.
 pub(super) const FORGET_MAX: usize = 10_000;
 
 /// Carries out a task for every volume, and records how it ended.
 pub async fn run_task(task: Task) -> Result<()> {
-    let settings: Settings = read_json(SETTINGS_PATH)?.ok_or_else(|| missing(SETTINGS_PATH))?;
+    let mut settings: Settings = read_json(SETTINGS_PATH)?.ok_or_else(|| missing(SETTINGS_PATH))?;
+    let has_left_bucket = leaves_bucket(task, &settings).await;
+    if has_left_bucket {
+        settings.bucket = None;
+    }
+
     let passphrases = Passphrase::list(&read_secret(PASSPHRASE_PATH)?);
     let (current, former) = passphrases.split_first().ok_or_else(|| missing(PASSPHRASE_PATH))?;
     let directory = Utf8Path::new(REPOSITORIES);
@@ -52,12 +58,24 @@ pub async fn run_task(task: Task) -> Result<()> {
         files::write_private(&directory.join(".htpasswd"), logins.concat())?;
     }
 
-    let report = Report { at: clock::now(), errors };
+    let report = Report { at: clock::now(), errors, has_left_bucket };
     files::write(&directory.join(task.report_name()), serde_json::json!(report).to_string())?;
     match report.errors.first() {
         Some(error) => Err(VolumeError(error.clone())),
         None => Ok(()),
     }
+}
+
+/// Returns whether an earlier node answers, and so does this task in the bucket.
+async fn leaves_bucket(task: Task, settings: &Settings) -> bool {
+    let needs_bucket = !matches!(task, Task::Prepare | Task::Unlock);
+    let Some(bucket) = settings.bucket.as_ref().filter(|_| needs_bucket) else { return false };
+    for answers in &bucket.earlier_nodes {
+        if condition::test(&host(), answers).await.holds {
+            return true;
+        }
+    }
+    false
 }
 
 /// Returns the repositories that a key opens: on the disk, and then in the bucket.

@@ -332,6 +332,26 @@ class Tests(unittest.TestCase):
         self.assertEqual(len(os.listdir(f"{FIRST}/notes.3/snapshots")), before)
         self.assertGreater(before, 0)
 
+    def test_a_node_copies_to_the_bucket_once_no_earlier_node_answers(self):
+        # A directory stands in for the bucket.
+        write("/tmp/bin/restic", '#!/bin/bash\nexec /usr/bin/restic "${@#s3:}"\n')
+        os.chmod("/tmp/bin/restic", 0o755)
+        self.addCleanup(os.remove, "/tmp/bin/restic")
+        path = "/etc/ennead/volume-backup.json"
+        self.addCleanup(write, path, read(path))
+        write("/etc/ennead/volume-backup/secrets/bucket", "secret")
+        back_up()
+
+        def copy(earlier):
+            bucket = dict(url="/tmp/bucket", region="", key="", is_in_lab=False, earlier_nodes=[dict(condition="tcp", address=earlier)])
+            write(path, json.dumps(json.loads(read(path)) | {"bucket": bucket}))
+            task("copy")
+
+        copy("127.0.0.2:8433")
+        self.assertFalse(os.path.exists("/tmp/bucket"))
+        copy("127.0.0.3:8433")
+        self.assertEqual(len(os.listdir("/tmp/bucket/notes/snapshots")), len(os.listdir(f"{FIRST}/notes/snapshots")))
+
     def test_the_weekly_test_restores_files_within_its_room(self):
         run("sh", "-ec", """truncate -s 200M large; for name in $(seq 8); do yes | head -c 20M > $name; done
             mkdir closed; echo text | tee closed/file unreadable; chmod 0 closed unreadable""", cwd=DATA)

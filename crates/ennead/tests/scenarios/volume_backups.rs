@@ -157,6 +157,13 @@ pub(super) fn lose_all(lab: &TestLab) {
     store(lab, "final", "in the bucket");
     lab.run("backup create --all-volumes").succeeds();
 
+    // The second node takes over the bucket when the first stops answering.
+    let copy = "systemctl start ennead-volume-repository@copy &&
+                cat /var/lib/pgbackrest/.volumes/.copy.json";
+    assert!(lab.on_ok(WORKERS[1], copy).contains(r#""has_left_bucket":true"#));
+    lab.on_ok(WORKERS[0], "systemctl stop ennead-volume-backups");
+    assert!(lab.on_ok(WORKERS[1], copy).contains(r#""has_left_bucket":false"#));
+
     lab.run("down --confirm starter").succeeds();
 
     lab.run("up --restore").succeeds();
