@@ -225,7 +225,7 @@ pub(crate) async fn run_ok(host: &dyn Host, command: &Command) -> Result<Output,
     }
     Err(HostError::Status {
         host: host.name().to_owned(),
-        command: command.to_string(),
+        command: command.brief(),
         status: output.status,
         stderr: output.stderr_tail(),
     })

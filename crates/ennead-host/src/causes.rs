@@ -21,3 +21,20 @@ pub fn one_line(text: &str) -> String {
     let lines = text.lines().map(str::trim).filter(|line| !line.is_empty());
     lines.collect::<Vec<_>>().join(" | ")
 }
+
+/// Returns what a failed program's output says about the failure, on one line: the lines from its
+/// first `ERROR:`, or else the last ones.
+pub fn gist(output: &str) -> String {
+    const LINES_MAX: usize = 5;
+    let lines: Vec<&str> = output.lines().filter(|line| !line.trim().is_empty()).collect();
+    let error = lines.iter().position(|line| line.contains("ERROR:"));
+    let start = error.unwrap_or(lines.len().saturating_sub(LINES_MAX));
+    let lines: Vec<&str> = lines.into_iter().skip(start).take(LINES_MAX).collect();
+
+    // pgBackRest begins with its exit status, as in `ERROR: [056]: `.
+    let text = one_line(&lines.join("\n"));
+    match text.split_once("]: ") {
+        Some((level, message)) if level.contains("ERROR: [") => message.to_owned(),
+        _ => text,
+    }
+}

@@ -56,6 +56,11 @@ impl Command {
         [vec![self.program], self.args].concat()
     }
 
+    /// Returns its line for a message, without scripts and long lists of options.
+    pub fn brief(&self) -> String {
+        ennead_model::order::brief(&self.clone().into_argv())
+    }
+
     /// Adds an argument.
     #[must_use]
     pub fn arg(mut self, arg: impl Into<String>) -> Self {

@@ -4,6 +4,7 @@ use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
 use thiserror::Error;
 
+use crate::causes::gist;
 use crate::command::{Command, Output};
 
 /// Why something failed on a machine.
@@ -14,7 +15,7 @@ pub enum HostError {
     Start {
         /// The machine.
         host: String,
-        /// The program and its arguments.
+        /// The command, as [`Command::brief`] shows it.
         command: String,
         /// The cause.
         source: std::io::Error,
@@ -24,17 +25,17 @@ pub enum HostError {
     Deadline {
         /// The machine.
         host: String,
-        /// The program and its arguments.
+        /// The command, as [`Command::brief`] shows it.
         command: String,
         /// The timeout in seconds.
         seconds: u64,
     },
     /// The program ended with a status other than 0.
-    #[error("{host}: `{command}` ended with status {status}: {stderr}")]
+    #[error("{host}: `{command}` ended with status {status}: {}", gist(.stderr))]
     Status {
         /// The machine.
         host: String,
-        /// The program and its arguments.
+        /// The command, as [`Command::brief`] shows it.
         command: String,
         status: i32,
         /// Last 4 KiB of its standard error.
@@ -153,7 +154,7 @@ pub trait Host: Send + Sync {
         }
         Err(HostError::Status {
             host: self.name().to_owned(),
-            command: command.to_string(),
+            command: command.brief(),
             status: output.status,
             stderr: output.stderr_tail(),
         })

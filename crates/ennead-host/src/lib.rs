@@ -25,7 +25,7 @@ pub mod store;
 mod streams;
 pub mod terminal;
 
-pub use causes::{one_line, with_causes};
+pub use causes::{gist, one_line, with_causes};
 pub use command::{Command, Output};
 pub use fake::FakeHost;
 pub use host::{FileFacts, FileWrite, Host, HostError};

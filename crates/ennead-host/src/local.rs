@@ -115,7 +115,7 @@ pub async fn read_lines(
 ) -> Result<Output, HostError> {
     let host = LocalHost::new("this machine");
     let failed =
-        |source| HostError::Start { host: host.name.clone(), command: command.to_string(), source };
+        |source| HostError::Start { host: host.name.clone(), command: command.brief(), source };
     let mut child = host.process(command)?.spawn().map_err(failed)?;
     let mut group = Group::of(&child);
     let (stdout, stderr) = (child.stdout.take(), child.stderr.take());
@@ -202,11 +202,8 @@ impl Host for LocalHost {
     }
 
     async fn run(&self, command: &Command) -> Result<Output, HostError> {
-        let start = |source| HostError::Start {
-            host: self.name.clone(),
-            command: command.to_string(),
-            source,
-        };
+        let start =
+            |source| HostError::Start { host: self.name.clone(), command: command.brief(), source };
         let child = self.process(command)?.spawn().map_err(start)?;
         let mut group = Group::of(&child);
 

@@ -47,7 +47,7 @@ impl Streams {
         let done = clock::while_it_advances(command.deadline, progress, Box::pin(work)).await;
         done.ok_or_else(|| HostError::Deadline {
             host: host.to_owned(),
-            command: command.to_string(),
+            command: command.brief(),
             seconds: command.deadline.as_secs(),
         })
     }

@@ -41,6 +41,17 @@ async fn a_program_gets_its_input_and_returns_its_status_and_both_outputs() {
 }
 
 #[tokio::test]
+async fn an_error_has_neither_a_script_nor_a_whole_log() {
+    let script = "exec >&2\necho 'WARN: slow'\necho 'ERROR: [056]: no primary'\nexit 56";
+    let command = Command::new("sh").args(["-c", script, "sh", "backup"]);
+    let error = host().run_ok(&command).await.unwrap_err();
+    assert_eq!(error.to_string(), "here: `sh ... backup` ended with status 56: no primary");
+
+    let error = host().run_ok(&shell("seq 100 >&2; false")).await.unwrap_err().to_string();
+    assert!(error.ends_with("status 1: 96 | 97 | 98 | 99 | 100"), "{error}");
+}
+
+#[tokio::test]
 async fn large_input_and_output_do_not_block_each_other() {
     let text = "0123456789abcdef".repeat(40_000);
     let output = host().run(&Command::new("cat").stdin(text.clone())).await.unwrap();

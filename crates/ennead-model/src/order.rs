@@ -336,7 +336,7 @@ impl NodeAction {
             Self::Absent { path } => format!("absent {path}"),
             Self::Sysctl { key, value } => format!("sysctl {key}={value}"),
             Self::Unit { name, .. } => format!("unit {name}"),
-            Self::Command { argv, .. } => format!("command {}", argv.join(" ")),
+            Self::Command { argv, .. } => format!("command {}", brief(argv)),
             Self::WaitUntil { condition, deadline_s } => {
                 format!("wait up to {deadline_s} s until {}", condition.summary())
             }
@@ -355,8 +355,32 @@ impl Condition {
             Self::Https { url, method, .. } => format!("{method} {url} answers"),
             Self::UnitActive { unit } => format!("{unit} is active"),
             Self::PathExists { path } => format!("{path} exists"),
-            Self::Command { argv, .. } => format!("`{}` succeeds", argv.join(" ")),
+            Self::Command { argv, .. } => format!("`{}` succeeds", brief(argv)),
             Self::All { of } => of.iter().map(Self::summary).collect::<Vec<_>>().join(" and "),
         }
+    }
+}
+
+/// Returns a command line for a message. Of a long one, only the program and the plain words at
+/// both ends are left, as in `pgbackrest ... backup`.
+pub fn brief(argv: &[String]) -> String {
+    const CHARS_MAX: usize = 60;
+    let whole = argv.join(" ");
+    if whole.len() <= CHARS_MAX && !whole.contains('\n') {
+        return whole;
+    }
+
+    let is_word = |text: &str| {
+        let is_plain = text.chars().all(|it| it.is_alphanumeric() || "-_.@/".contains(it));
+        is_plain && !text.starts_with('-') && text.len() <= CHARS_MAX
+    };
+    let words = argv.iter().skip(1).take(4).take_while(|it| is_word(it)).count();
+    let (start, rest) = argv.split_at(1 + words);
+
+    let start = start.join(" ");
+    match rest {
+        [] => start,
+        [_, .., last] if is_word(last) && *last != start => format!("{start} ... {last}"),
+        _ => format!("{start} ..."),
     }
 }

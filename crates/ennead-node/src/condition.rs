@@ -140,6 +140,7 @@ async fn test_command(
         Err(error) => return Tested::no(chain(&error)),
     };
 
+    let command = command.brief();
     if !output.success() {
         let stderr = short(&output.stderr_tail());
         return Tested::no(format!("`{command}` ended with status {}: {stderr}", output.status));

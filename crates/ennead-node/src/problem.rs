@@ -42,7 +42,8 @@ impl From<HostError> for Problem {
                 format!("declare the {kind} before what it owns, or install its package")
             }
             HostError::Deadline { .. } => {
-                "run the command by hand on the node to see where it waits".to_owned()
+                "check the node's load, disks and network, then run the same command again"
+                    .to_owned()
             }
             _ => String::new(),
         };

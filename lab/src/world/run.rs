@@ -80,7 +80,7 @@ fn logged(command: &Command, log: &Utf8Path) -> Result<Process, HostError> {
 }
 
 fn not_started(command: &Command, source: std::io::Error) -> HostError {
-    HostError::Start { host: HOST.to_owned(), command: command.to_string(), source }
+    HostError::Start { host: HOST.to_owned(), command: command.brief(), source }
 }
 
 /// Renames a file or directory within a file system.

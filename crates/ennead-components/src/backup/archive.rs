@@ -97,7 +97,7 @@ async fn list(
     let list = list.args(arguments.iter().copied()).deadline(LISTED);
     let output = host.run_ok(&list).await?;
     serde_json::from_slice(&output.stdout)
-        .map_err(|error| failure(format!("`{list}` answered {error}")))
+        .map_err(|error| failure(format!("`{}` answered {error}", list.brief())))
 }
 
 /// Removes the spare copy of each segment that a former and a new primary have both sent.

@@ -102,7 +102,7 @@ impl Lease<'_> {
         let list = self.command().args(["--output=json", "--filter=^[0-9]+$", "repo-ls", DIR]);
         let output = self.host.run_ok(&list).await?;
         let files: BTreeMap<String, Listed> = serde_json::from_slice(&output.stdout)
-            .map_err(|error| failure(format!("`{list}` answered {error}")))?;
+            .map_err(|error| failure(format!("`{}` answered {error}", list.brief())))?;
         Ok(files.into_iter().filter_map(|(name, file)| Some((name, file.time?))).collect())
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
-use ennead_host::{Command, Host};
+use ennead_host::{Command, Host, gist};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -254,7 +254,8 @@ pub(super) async fn info(
 
     // pgBackRest's messages contain newlines, which JSON does not allow.
     let output = host.run_ok(&info).await?.stdout_text().replace(char::is_control, " ");
-    serde_json::from_str(&output).map_err(|error| failure(format!("`{info}` answered {error}")))
+    serde_json::from_str(&output)
+        .map_err(|error| failure(format!("`{}` answered {error}", info.brief())))
 }
 
 /// Returns all databases with backups or WAL in the repositories of a node's settings.
@@ -490,8 +491,17 @@ pub async fn back_up_to_bucket(
 ) -> Result<(), ComponentError> {
     let action = Action::BackUpToBucket { stanza: stanza.to_owned(), full };
     let run = Command::new("systemd-run").args(["--quiet", "--collect", "--wait", "--pipe"]);
-    host.run_ok(&run.args(action.argv("/usr/local/bin/ennead")).deadline(DEADLINE)).await?;
-    Ok(())
+    let output =
+        host.run(&run.args(action.argv("/usr/local/bin/ennead")).deadline(DEADLINE)).await?;
+    if output.success() {
+        return Ok(());
+    }
+
+    // The node's log comes before its error.
+    let log = output.stderr_tail();
+    let why = log.lines().find_map(|line| line.strip_prefix("error: "));
+    let why = why.map_or_else(|| gist(&log), str::to_owned);
+    Err(failure(format!("{} cannot back up to the bucket: {why}", host.name())))
 }
 
 /// Reads one of the node's repositories completely and verifies its checksums. Returns one line for
@@ -525,7 +535,9 @@ async fn verify_generation(
     match lines.next() {
         Some("status: ok") => Ok(Vec::new()),
         Some(_) => Ok(lines.filter(|line| !is_fine(line)).map(str::to_owned).collect()),
-        None => Err(failure(format!("`{command}` reported no status: {output:?}"))),
+        None => {
+            Err(failure(format!("`{}` reported no status: {}", command.brief(), gist(&output))))
+        }
     }
 }
 

@@ -162,7 +162,11 @@ pub async fn archive_last_changes(primary: &dyn Host, stanza: &str) -> Result<()
         let message = output.stderr_tail();
         // The repositories belong to other databases, so none will accept this WAL.
         let is_hopeless = message.contains("unable to find a valid repository");
-        if output.success() || is_hopeless { Ok(output.success()) } else { Err(message) }
+        if output.success() || is_hopeless {
+            Ok(output.success())
+        } else {
+            Err(ennead_host::gist(&message))
+        }
     })
     .await
     .map_err(|error| failure(format!("no repository has received the last WAL: {error}")))?;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ennead_host::clock::{timeout, wait_sparingly};
 use ennead_host::redaction::Redaction;
-use ennead_host::{Command, Host, HostError, one_line};
+use ennead_host::{Command, Host, HostError, gist};
 use ennead_model::Condition;
 
 use super::{Done, Place};
@@ -46,7 +46,8 @@ pub(super) async fn run(
 
     // A failed command may echo its input, which may be secret.
     let redaction = Redaction::of_words(invocation.stdin.unwrap_or_default());
-    let stderr = redaction.apply(&one_line(&output.stderr_tail()));
+    let stderr = gist(&redaction.apply(&output.stderr_tail()));
+    let command = command.brief();
     let error =
         format!("`{command}` as {} ended with status {}: {stderr}", invocation.user, output.status);
     Err(Problem::new(error))
