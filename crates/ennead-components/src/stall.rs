@@ -35,7 +35,7 @@ const RESTIC_NOISE: u64 = 1 << 19;
 pub const STALLED: &str = "has read and written nothing for 30 minutes, and was stopped; check the \
     disks and the network of the nodes involved, then try again";
 /// The exit status of a command that stalled, as that of `timeout`.
-const STATUS: i32 = 124;
+pub(crate) const STATUS: i32 = 124;
 
 const VARIABLE: &str = "ENNEAD_JOB";
 

@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use ennead_components::ComponentError;
 use ennead_components::backup::archive::Gap;
 use ennead_components::backup::keep::kept_states;
 use ennead_components::backup::prove::{Proof, last_proof};
 use ennead_components::backup::repository::{self, Backup, Contents};
 use ennead_components::backup::{self, Repository, Store};
 use ennead_executor::nodes::NodePool;
+use ennead_host::HostError;
 use ennead_host::ssh::SshHost;
 use ennead_model::NodeName;
 use ennead_spec::Spec;
@@ -91,22 +93,40 @@ pub async fn back_up(
 }
 
 async fn back_up_to(session: &Session, to: &Repository<'_>, full: bool) -> Result<(), String> {
-    let stanza = &session.spec().platform;
-    let (node, host) = maker(session.pool(), to).await?;
     if to.store == Store::S3 {
-        // The node's own ennead binary makes this backup, so update that first if it is older.
-        session.pool().reach(node, ANSWER_MAX).await.map_err(|error| chain(&error))?;
-        let made = repository::back_up_to_bucket(&host, stanza, full);
-        return tell_while("making the backup", made).await.map_err(|error| chain(&error));
+        return back_up_to_bucket(session, to.clone(), full).await;
     }
 
+    let (_, host) = maker(session.pool(), to).await?;
     let silent = repository::leave_out_silent(&host, to.store).await;
     let silent = silent.map_err(|error| chain(&error))?;
     if !silent.is_empty() {
         say_with_time(&format!("continuing without {}: no answer", silent.join(", ")));
     }
-    let made = repository::back_up(&host, stanza, full);
+    let made = repository::back_up(&host, &session.spec().platform, full, say_with_time);
     tell_while("making the backup", made).await.map_err(|error| chain(&error))
+}
+
+/// Goes on with the next node if the one that makes the backup is lost.
+async fn back_up_to_bucket(
+    session: &Session,
+    mut bucket: Repository<'_>,
+    full: bool,
+) -> Result<(), String> {
+    loop {
+        let (node, host) = maker(session.pool(), &bucket).await?;
+        bucket.makers.retain(|it| it.name != *node);
+        // The node's own ennead binary makes this backup, so update that first if it is older.
+        session.pool().reach(node, ANSWER_MAX).await.map_err(|error| chain(&error))?;
+
+        let made = repository::back_up_to_bucket(&host, &session.spec().platform, full);
+        let made = tell_while("making the backup", made).await;
+        let is_lost = matches!(made, Err(ComponentError::Host(HostError::Unreachable { .. })));
+        if !is_lost || bucket.makers.is_empty() {
+            return made.map_err(|error| chain(&error));
+        }
+        say_with_time(&format!("{node} no longer answers; another node takes over the backup"));
+    }
 }
 
 /// A repository in the output of `--json`.

@@ -1,5 +1,6 @@
 //! Makes backups on the repository's side: for timers, and into the bucket for an operator.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, now, pause_for};
@@ -18,6 +19,10 @@ use crate::stall;
 
 /// pgBackRest's status while another backup runs.
 const LOCKED: i32 = 50;
+/// Its status if no instance is the primary.
+const NO_PRIMARY: i32 = 56;
+/// Its status after a signal to stop.
+const TERMINATED: i32 = 63;
 /// Its statuses for a replica that is on an earlier timeline, and for one that does not advance.
 const REPLICA_BEHIND: [i32; 2] = [58, 82];
 /// pgBackRest checks the replica before it copies anything, and gives up after a minute
@@ -34,7 +39,7 @@ pub(super) async fn scheduled(
     kind: &str,
 ) -> Result<(), ComponentError> {
     if store == Store::Disk {
-        run(host, stanza, store.config(), kind).await?;
+        run(host, stanza, store.config(), kind, log).await?;
         expire_earlier(host, stanza, store).await;
         return Ok(());
     }
@@ -102,8 +107,12 @@ async fn into_bucket(host: &dyn Host, stanza: &str, kind: &str) -> Result<(), Co
     for node in leave_out_silent(host, Store::S3).await? {
         tracing::warn!("continuing without {node}: no answer");
     }
-    run(host, stanza, Store::S3.reachable_config(), kind).await?;
+    run_with_repeats(host, stanza, Store::S3, kind, log).await?;
     note_end(host, now()).await
+}
+
+fn log(text: &str) {
+    tracing::warn!("{text}");
 }
 
 /// Records the time of the newest backup in the bucket, for the metrics.
@@ -113,13 +122,52 @@ pub(super) async fn note_end(host: &dyn Host, time: Timestamp) -> Result<(), Com
     Ok(())
 }
 
+/// Makes a backup with the settings that [`leave_out_silent`] has written. If it fails, repeats it
+/// with the instances that answer then. `tell` gets what the operator should know.
+pub(super) async fn run_with_repeats(
+    host: &dyn Host,
+    stanza: &str,
+    store: Store,
+    kind: &str,
+    tell: fn(&str),
+) -> Result<(), ComponentError> {
+    let mut repeats: BTreeMap<i32, u64> = BTreeMap::new();
+    loop {
+        let result = run(host, stanza, store.reachable_config(), kind, tell).await;
+        let Err(HostError::Status { status, .. }) = result else { return Ok(result?) };
+        let done = repeats.get(&status).copied().unwrap_or(0);
+        if done == repeats_max(status) {
+            return Ok(result?);
+        }
+
+        if repeats.is_empty() {
+            tell("the backup has failed; trying again with the database nodes that answer");
+        }
+        repeats.insert(status, done + 1);
+        pause_for(Duration::from_secs(done)).await;
+        leave_out_silent(host, store).await?;
+    }
+}
+
+/// Returns how often a backup is repeated that has ended with this status.
+fn repeats_max(status: i32) -> u64 {
+    match status {
+        LOCKED | TERMINATED | stall::STATUS => 0,
+        // The pauses add up to three minutes, for a failover.
+        NO_PRIMARY => 20,
+        // A lost instance has no status of its own: that depends on what pgBackRest was doing.
+        _ => 2,
+    }
+}
+
 /// Runs pgBackRest's backup with the settings in a file. Reads from the primary if the replica is
 /// not following it.
-pub(super) async fn run(
+async fn run(
     host: &dyn Host,
     stanza: &str,
     config: &str,
     kind: &str,
+    tell: fn(&str),
 ) -> Result<(), HostError> {
     let options =
         [format!("--config={config}"), format!("--stanza={stanza}"), format!("--type={kind}")];
@@ -132,22 +180,52 @@ pub(super) async fn run(
 
     let watch = Stopwatch::start();
     let output = match stall::run_ok(host, &backup).await {
-        Err(error @ HostError::Status { status, .. })
+        Err(HostError::Status { status, .. })
             if REPLICA_BEHIND.contains(&status) && watch.elapsed() < BEGINNING =>
         {
-            tracing::warn!("trying the primary instead of a replica: {error}");
+            tell("the replica may be behind; trying the primary instead");
             stall::run_ok(host, &backup.arg("--backup-standby=n")).await?
         }
         result => result?,
     };
 
-    for warning in output.stderr_tail().lines() {
-        tracing::warn!("{warning}");
+    for line in output.stderr_tail().lines() {
+        if let Some((_, warning)) = line.split_once("WARN: ") {
+            tell(&format!("pgBackRest warns: {warning}"));
+        }
     }
     Ok(())
 }
 
 /// Returns whether a backup has failed only because another one is running.
-pub(super) fn is_locked(error: &HostError) -> bool {
-    matches!(error, HostError::Status { status: LOCKED, .. })
+pub(super) fn is_locked(error: &ComponentError) -> bool {
+    matches!(error, ComponentError::Host(HostError::Status { status: LOCKED, .. }))
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_host::FakeHost;
+
+    use super::*;
+
+    /// Returns whether a backup is made if pgBackRest ends like this, and the programs that ran.
+    async fn back_up(statuses: &[i32]) -> (bool, String) {
+        let mut host = FakeHost::new("n1").answer("sh", 0, "");
+        for status in statuses {
+            host = host.answer("pgbackrest", *status, "");
+        }
+        let made = run_with_repeats(&host, "shop", Store::Disk, "full", log).await;
+
+        let lines = host.lines();
+        let programs: Vec<&str> = lines.iter().filter_map(|it| it.split(' ').next()).collect();
+        (made.is_ok(), programs.join(" "))
+    }
+
+    #[tokio::test]
+    async fn a_backup_that_loses_its_instance_is_repeated_with_those_that_answer() {
+        let thrice = "pgbackrest sh pgbackrest sh pgbackrest".to_owned();
+        assert_eq!(back_up(&[42, NO_PRIMARY, 0]).await, (true, thrice.clone()));
+        assert_eq!(back_up(&[42]).await, (false, thrice));
+        assert_eq!(back_up(&[LOCKED]).await, (false, "pgbackrest".to_owned()));
+    }
 }

@@ -458,11 +458,17 @@ pub async fn leave_out_silent(
 }
 
 /// Makes a full or a differential backup into the repository on the node's disk, with the settings
-/// that [`leave_out_silent`] has written. Waits for a backup that is already running.
+/// that [`leave_out_silent`] has written. Waits for a backup that is already running. `tell` gets
+/// what the operator should know.
 ///
 /// # Errors
 /// pgBackRest's error message.
-pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), ComponentError> {
+pub async fn back_up(
+    host: &dyn Host,
+    stanza: &str,
+    full: bool,
+    tell: fn(&str),
+) -> Result<(), ComponentError> {
     if full {
         // The repository may belong to another database, from an earlier platform with the same
         // name.
@@ -471,12 +477,12 @@ pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), Co
 
     let kind = if full { "full" } else { "diff" };
     let result = wait_until(DEADLINE, PAUSE, || async {
-        match make::run(host, stanza, Store::Disk.reachable_config(), kind).await {
+        match make::run_with_repeats(host, stanza, Store::Disk, kind, tell).await {
             Err(error) if make::is_locked(&error) => Err(error.to_string()),
             result => Ok(result),
         }
     });
-    Ok(result.await.map_err(|late| failure(late.to_string()))??)
+    result.await.map_err(|late| failure(late.to_string()))?
 }
 
 /// Like [`back_up`], into the bucket. The node must have this version of ennead. It does the work

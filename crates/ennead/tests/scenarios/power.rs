@@ -9,7 +9,7 @@ use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::update::PUBLISH;
 use super::visitor::while_writing;
-use crate::support::Exit;
+use crate::support::{Answer, Exit};
 
 const ALL: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 /// Has Kubernetes, the applications, their images and the backups.
@@ -58,7 +58,7 @@ pub(super) fn checks() -> Checks {
 }
 
 /// Runs a command, and cuts power when it prints `line`. Returns once the nodes answer again.
-fn interrupt(lab: &TestLab, command: &[&str], line: &str, nodes: &[&str]) {
+fn interrupt(lab: &TestLab, command: &[&str], line: &str, nodes: &[&str]) -> Answer {
     let mut running = lab.place.start(command);
     running.wait_for(line);
     lab.cut_power(nodes);
@@ -67,6 +67,7 @@ fn interrupt(lab: &TestLab, command: &[&str], line: &str, nodes: &[&str]) {
     let lines: Vec<&str> = ended.err.lines().rev().take(3).collect();
     println!("`{}` ended with {}: {lines:?}", command.join(" "), ended.code);
     wait_until("the nodes answer", || nodes.iter().all(|node| lab.on(node, "true").code == 0));
+    ended
 }
 
 /// Waits, without changing anything, until all is healthy and the application writes.
@@ -158,7 +159,8 @@ fn deploy(lab: &TestLab, line: &str, nodes: &[&str]) {
     lab.on_ok(WORKER, blobs);
 }
 
-/// Interrupts a backup. The next one is acknowledged, and must survive a cut right after it.
+/// Interrupts a backup, which goes on if its repository is spared. The next one is acknowledged,
+/// and must survive a cut right after it.
 fn back_up(lab: &TestLab, nodes: &[&str]) {
     let last_finished = || {
         let listed = lab.run("backup list --json").succeeds().json();
@@ -168,7 +170,9 @@ fn back_up(lab: &TestLab, nodes: &[&str]) {
     wait_for_a_backup(lab);
 
     while_writing(lab, || {
-        interrupt(lab, &["backup", "create", "--full"], "backing up to", nodes);
+        let ended = interrupt(lab, &["backup", "create", "--full"], "backing up to", nodes);
+        assert!(ended.code == 0 || nodes.contains(&WORKER), "{ended:?}");
+        assert!(!ended.err.contains("--stanza") && !ended.err.contains("WARN: "), "{ended:?}");
         expect_healing(lab);
         lab.run("backup create --full").succeeds();
 
