@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_host::{Command, Host};
+use ennead_host::{Command, Host, gist};
 use jiff::Timestamp;
 use serde::Serialize;
 
@@ -296,7 +296,9 @@ async fn verify_generation(
     match lines.next() {
         Some("status: ok") => Ok(Vec::new()),
         Some(_) => Ok(lines.filter(|line| !is_fine(line)).map(str::to_owned).collect()),
-        None => Err(failure(format!("`{command}` reported no status: {output:?}"))),
+        None => {
+            Err(failure(format!("`{}` reported no status: {}", command.brief(), gist(&output))))
+        }
     }
 }
 

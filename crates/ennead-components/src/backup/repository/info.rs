@@ -160,5 +160,6 @@ pub(crate) async fn info(
 
     // pgBackRest's messages contain newlines, which JSON does not allow.
     let output = host.run_ok(&info).await?.stdout_text().replace(char::is_control, " ");
-    serde_json::from_str(&output).map_err(|error| failure(format!("`{info}` answered {error}")))
+    serde_json::from_str(&output)
+        .map_err(|error| failure(format!("`{}` answered {error}", info.brief())))
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
-use ennead_host::{Command, Host};
+use ennead_host::{Command, Host, gist};
 
 use super::disk_or_bucket::Store;
 use super::{run_backup, setup};
@@ -16,11 +16,17 @@ use crate::component::ComponentError;
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// Makes a full or a differential backup into the repository on the node's disk, with the settings
-/// that `leave_out_silent` has written. Waits for a backup that is already running.
+/// that `leave_out_silent` has written. Waits for a backup that is already running. `tell` gets
+/// what the operator should know.
 ///
 /// # Errors
 /// pgBackRest's error message.
-pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), ComponentError> {
+pub async fn back_up(
+    host: &dyn Host,
+    stanza: &str,
+    full: bool,
+    tell: fn(&str),
+) -> Result<(), ComponentError> {
     if full {
         // The repository may belong to another database, from an earlier platform with the same
         // name.
@@ -29,12 +35,12 @@ pub async fn back_up(host: &dyn Host, stanza: &str, full: bool) -> Result<(), Co
 
     let kind = if full { "full" } else { "diff" };
     let result = wait_until(LONG, PAUSE, || async {
-        match run_backup::run(host, stanza, Store::Disk.reachable_config(), kind).await {
+        match run_backup::run_with_repeats(host, stanza, Store::Disk, kind, tell).await {
             Err(error) if run_backup::is_locked(&error) => Err(error.to_string()),
             result => Ok(result),
         }
     });
-    Ok(result.await.map_err(|late| failure(late.to_string()))??)
+    result.await.map_err(|late| failure(late.to_string()))?
 }
 
 /// Like [`back_up`], into the bucket. The node must have this version of ennead. It does the work
@@ -49,6 +55,14 @@ pub async fn back_up_to_bucket(
 ) -> Result<(), ComponentError> {
     let action = Action::BackUpToBucket { stanza: stanza.to_owned(), full };
     let run = Command::new("systemd-run").args(["--quiet", "--collect", "--wait", "--pipe"]);
-    host.run_ok(&run.args(action.argv("/usr/local/bin/ennead")).deadline(LONG)).await?;
-    Ok(())
+    let output = host.run(&run.args(action.argv("/usr/local/bin/ennead")).deadline(LONG)).await?;
+    if output.success() {
+        return Ok(());
+    }
+
+    // The node's log comes before its error.
+    let log = output.stderr_tail();
+    let why = log.lines().find_map(|line| line.strip_prefix("error: "));
+    let why = why.map_or_else(|| gist(&log), str::to_owned);
+    Err(failure(format!("{} cannot back up to the bucket: {why}", host.name())))
 }
