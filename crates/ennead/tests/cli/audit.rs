@@ -75,8 +75,7 @@ fn verify_names_the_line_that_was_altered_and_the_end_that_was_cut() {
 
     let intact = std::fs::read_to_string(&path).unwrap();
     std::fs::write(&path, intact.replacen("anna", "bert", 1)).unwrap();
-    let answer = place.run("audit verify").fails_with(Exit::Findings);
-    assert!(answer.out.contains("jsonl:1: record 1 was altered"), "{answer:?}");
+    place.run("audit verify").fails_with(Exit::Findings).prints("jsonl:1: record 1 was altered");
 
     let cut: Vec<&str> = intact.lines().take(2).collect();
     std::fs::write(&path, cut.join("\n") + "\n").unwrap();

@@ -45,8 +45,7 @@ fn check_shows_what_a_platform_costs() {
     assert_eq!(report["bill"]["monthly"], "932.31");
 
     let text = preset("default").replace("[platform]", "[platform]\nbudget_per_month = 270");
-    let answer = Place::new("cli", &text).ennead(&["check"]).succeeds();
-    assert!(answer.out.contains("the budget is 270.00"), "{answer:?}");
+    Place::new("cli", &text).ennead(&["check"]).succeeds().prints("the budget is 270.00");
 }
 
 #[test]

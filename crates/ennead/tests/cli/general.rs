@@ -106,8 +106,7 @@ fn an_unknown_preset_is_answered_with_the_known_ones() {
 fn a_missing_spec_says_how_to_get_one() {
     let place = Place::new("cli", "");
     let answer = place.run("--spec nowhere.toml check").fails_with(Exit::Usage);
-    let answer = answer.expect_error("nowhere.toml");
-    assert!(answer.err.contains("ennead --spec nowhere.toml init"), "{answer:?}");
+    answer.expect_error("nowhere.toml").says("ennead --spec nowhere.toml init");
 }
 
 #[test]
@@ -117,8 +116,7 @@ fn error_findings_stop_everything_with_one_line_each() {
     assert!(answer.out.contains("did you mean"), "{answer:?}");
 
     for verb in ["plan", "up", "status"] {
-        let answer = place.ennead(&[verb]).fails_with(Exit::Findings);
-        assert!(answer.err.contains("privat_prefix"), "{answer:?}");
+        place.ennead(&[verb]).fails_with(Exit::Findings).says("privat_prefix");
     }
 
     let findings = place.run("check --json").fails_with(Exit::Findings).json();

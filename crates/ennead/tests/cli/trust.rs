@@ -131,6 +131,5 @@ fn a_check_without_the_identity_reports_that_certificates_were_not_checked() {
     assert!(!place.run("check").succeeds().out.contains("certificates"));
 
     std::fs::remove_dir_all(place.path().join(".config")).unwrap();
-    let blind = place.run("check").succeeds();
-    assert!(blind.out.contains("certificates-unknown"), "{blind:?}");
+    place.run("check").succeeds().prints("certificates-unknown");
 }

@@ -91,8 +91,7 @@ fn a_prefix_that_overlaps_a_site_is_an_error() {
     let prefix = spec.lines().find_map(|line| line.trim().strip_prefix("private_prefix = "));
     let options = format!("[components.vpn]\nprefix = {}\n", prefix.unwrap_or_default());
     place.edit_spec("[components.vpn]\n", &options);
-    let answer = place.run("check").fails_with(Exit::Findings);
-    assert!(answer.out.contains("[vpn-prefix]"), "{answer:?}");
+    place.run("check").fails_with(Exit::Findings).prints("[vpn-prefix]");
 }
 
 #[test]

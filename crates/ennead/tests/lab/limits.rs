@@ -84,8 +84,7 @@ fn outside_the_lab_up_checks_and_asks_before_it_buys() {
     let sold_out =
         ["lab", "fault", "api", "sold-out", "--server-type", "cpx22", "--location", "fsn1"];
     place.ennead(&sold_out).succeeds();
-    let refused = place.run("up --yes").fails_with(Exit::Findings);
-    assert!(refused.err.contains("cpx22 is sold out"), "{refused:?}");
+    place.run("up --yes").fails_with(Exit::Findings).says("cpx22 is sold out");
     assert!(place.servers().is_empty());
 
     place.run("lab fault clear").succeeds();

@@ -25,8 +25,7 @@ fn a_plan_for_an_empty_cloud_shows_everything_and_changes_nothing() {
         assert!(ids.contains(&wanted), "no {wanted} in {ids:?}");
     }
 
-    let text = place.run("plan").succeeds();
-    assert!(text.out.contains("crm-ctrl-hil-1"), "{text:?}");
+    place.run("plan").succeeds().prints("crm-ctrl-hil-1");
     assert!(place.servers().is_empty(), "a plan makes no server");
 
     place.run("up --dry-run").succeeds();

@@ -34,8 +34,7 @@ pub(super) fn checks() -> Checks {
 
     checks.run("a backup is made while the first node is off", back_up_without_the_first_node);
     checks.run("a database node tests the newest backup", |lab| {
-        let tested = lab.run("backup test").succeeds();
-        assert!(tested.out.contains("is whole"), "{tested:?}");
+        lab.run("backup test").succeeds().prints("is whole");
     });
     checks.run("a table comes back from the bucket", |lab| {
         let time = sql(lab, "SELECT clock_timestamp() AT TIME ZONE 'UTC'");
@@ -65,8 +64,7 @@ fn refuse_an_open_key(_: &TestLab) {
     up(&["--allow-open-backups"]).expect_error("unauthorized");
 
     place.run("lab up --one-project=false").succeeds();
-    let passed = up(&[]).expect_error("unauthorized");
-    assert!(passed.err.contains("testing that the key of shop is refused"), "{passed:?}");
+    up(&[]).expect_error("unauthorized").says("testing that the key of shop is refused");
 }
 
 #[track_caller]

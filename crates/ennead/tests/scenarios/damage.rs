@@ -111,8 +111,7 @@ fn page(lab: &TestLab) {
         &format!("printf ROTTEN | dd of={} bs=1 seek=16000 conv=notrunc", file.trim()),
     );
 
-    let read = lab.place.ennead(&["psql", "-d", "rot", "--", "-c", count]);
-    assert!(read.err.contains("invalid page"), "{read:?}");
+    lab.place.ennead(&["psql", "-d", "rot", "--", "-c", count]).says("invalid page");
     wait_until("the failure is counted", || metrics(lab, &node).contains(failed));
 
     lab.run("database switchover").succeeds();

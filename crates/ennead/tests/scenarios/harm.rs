@@ -231,8 +231,7 @@ fn drift_is_put_back(lab: &TestLab) {
     let before = lab.on_ok("seed-1", started);
     lab.on_ok("seed-1", "echo '# drifted' >> /etc/haproxy/haproxy.cfg; systemctl stop pgbouncer");
 
-    let plan = lab.run("plan").succeeds();
-    assert!(plan.out.contains("/etc/haproxy/haproxy.cfg has other content"), "{plan:?}");
+    lab.run("plan").succeeds().prints("/etc/haproxy/haproxy.cfg has other content");
 
     let summary = lab.up();
     assert!(summary["changed"].as_u64().unwrap() >= 2, "{summary}");

@@ -206,8 +206,7 @@ fn expect_no_superuser(lab: &TestLab) {
     sql(lab, "ALTER ROLE postgres PASSWORD 'stolen'");
     let log_in =
         "psql 'postgresql://postgres:stolen@db.siege.internal:5002/evil?sslmode=require' -c SELECT";
-    let answer = lab.on("rest", log_in);
-    assert!(answer.err.contains("pg_hba.conf rejects"), "{answer:?}");
+    lab.on("rest", log_in).says("pg_hba.conf rejects");
 }
 
 fn expect_closed_databases(lab: &TestLab) {

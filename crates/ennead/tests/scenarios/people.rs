@@ -87,8 +87,7 @@ fn admit(lab: &TestLab) {
     let place = &lab.place;
     std::fs::create_dir_all(place.path().join(HERS)).unwrap();
     let key = as_anna(lab, &["people", "key"]);
-    let added = place.ennead(&["people", "add", "anna", &key]).succeeds();
-    assert!(added.out.contains("`ennead vpn add anna`"), "{added:?}");
+    place.ennead(&["people", "add", "anna", &key]).succeeds().prints("`ennead vpn add anna`");
 
     let keygen = ["-q", "-t", "ed25519", "-N", "", "-C", "anna@laptop", "-f", "anna/own.key"];
     assert!(place.program("ssh-keygen", &keygen).status().unwrap().success());

@@ -64,8 +64,7 @@ fn deploy_the_project(lab: &TestLab) {
         lab.place.edit_spec("\n[supabase]\n", PROJECT);
     }
 
-    let deployed = lab.place.ennead(&DEPLOY).succeeds();
-    assert!(deployed.err.contains("read and change these tables: orders"), "{deployed:?}");
+    lab.place.ennead(&DEPLOY).succeeds().says("read and change these tables: orders");
 }
 
 fn add_an_extension(lab: &TestLab) {
@@ -115,8 +114,7 @@ fn close_the_project(lab: &TestLab) {
 
     place.put("supabase/config.toml", "api.auto_expose_new_tables = false");
     place.put("supabase/migrations/110_newer.sql", "CREATE TABLE newer ()");
-    let closed = place.ennead(&deploy).succeeds();
-    assert!(closed.err.contains("that no migration grants"), "{closed:?}");
+    place.ennead(&deploy).succeeds().says("that no migration grants");
     assert_eq!(["orders", "older", "newer"].map(is_open), [true, true, false]);
 
     let narrowing = place.run("supabase grants").succeeds().out;

@@ -35,8 +35,7 @@ pub(super) fn a_missing_package_is_installed(lab: &TestLab) {
     answer.expect_hint("apt-get install pgbouncer");
 
     lab.on_ok("seed-3", "mv /root/local.list /etc/apt/sources.list.d/");
-    let plan = lab.run("plan").succeeds();
-    assert!(plan.out.contains("pgbouncer"), "{plan:?}");
+    lab.run("plan").succeeds().prints("pgbouncer");
     let summary = lab.up();
     assert!(summary["changed"].as_u64().unwrap() > 0, "{summary}");
     assert_eq!(lab.on_ok("seed-3", "systemctl is-active pgbouncer"), "active\n");

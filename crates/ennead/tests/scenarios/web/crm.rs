@@ -41,8 +41,7 @@ pub(super) fn begin_a_job(lab: &TestLab) {
     wait_until("an agent has the job", || job(lab) != "waiting|0\n");
 
     change_version(lab, "crm-agents");
-    let deployed = lab.run("deploy crm-agents").succeeds();
-    assert!(deployed.err.contains("still finishing"), "{deployed:?}");
+    lab.run("deploy crm-agents").succeeds().says("still finishing");
     assert_eq!(job(lab), "waiting|1\n");
 }
 
