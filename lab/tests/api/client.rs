@@ -201,3 +201,10 @@ pub(crate) fn server_body(name: &str, more: Value) -> Value {
     }
     body
 }
+
+/// Injects a fault and returns its ID.
+pub(crate) async fn inject(lab: &Lab, fault: Value) -> u64 {
+    let answer = lab.post("/_lab/faults", fault).await;
+    assert_eq!(answer.status, 201, "{}", answer.text);
+    answer.ok()["fault"]["id"].as_u64().unwrap()
+}

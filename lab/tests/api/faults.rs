@@ -1,14 +1,8 @@
 //! Injected faults.
 
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::client::{Lab, lab, server_body};
-
-async fn inject(lab: &Lab, fault: Value) -> u64 {
-    let answer = lab.post("/_lab/faults", fault).await;
-    assert_eq!(answer.status, 201, "{}", answer.text);
-    answer.ok()["fault"]["id"].as_u64().unwrap()
-}
+use crate::client::{inject, lab, server_body};
 
 #[tokio::test]
 async fn a_lost_response_was_carried_out() {

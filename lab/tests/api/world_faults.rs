@@ -5,15 +5,9 @@ use std::time::Duration;
 use ennead_host::clock::wait_until;
 use ennead_lab::world::Harm;
 use ennead_lab::world::harm::Side;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::client::{Lab, lab, server_body};
-
-async fn inject(lab: &Lab, fault: Value) -> u64 {
-    let answer = lab.post("/_lab/faults", fault).await;
-    assert_eq!(answer.status, 201, "{}", answer.text);
-    answer.ok()["fault"]["id"].as_u64().unwrap()
-}
+use crate::client::{inject, lab, server_body};
 
 #[tokio::test]
 async fn a_partition_affects_both_directions_and_ends() {
