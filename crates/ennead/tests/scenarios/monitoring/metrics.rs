@@ -116,13 +116,14 @@ fn deploy_from_ci(lab: &TestLab) {
     lab.place.put(path, &(lab.place.get(path) + "# A change.\n"));
 
     println!("{}", deploy());
-    let again = deploy();
-
-    assert!(again.contains("crm-api: unchanged") && !again.contains("pushing"), "{again}");
+    // The alert ends two minutes after the deploy began.
     wait_until("the deploy is announced", || {
         let alerts = lab.run("alerts --json").out;
         alerts.contains("deploy key ci changed the platform: deploy crm-api")
     });
+
+    let again = deploy();
+    assert!(again.contains("crm-api: unchanged") && !again.contains("pushing"), "{again}");
     lab.run("app deploy-key remove ci").succeeds();
 }
 
