@@ -56,8 +56,10 @@ impl Use {
         let mut metrics = Metrics::default();
         metrics.add("ennead_change_time_seconds", &labels, self.began.as_second());
 
+        // The audit log's file has this type too. The exporter drops the series of a second type.
+        let text = format!("# TYPE ennead_change_time_seconds gauge\n{metrics}");
         let path = format!("/var/lib/ennead-metrics/changed-{app}.prom");
-        if let Err(error) = files::write(path.as_str().into(), metrics.to_string()) {
+        if let Err(error) = files::write(path.as_str().into(), text) {
             tracing::debug!(%error, "the change is not announced");
         }
     }
