@@ -7,8 +7,8 @@ use std::process::Command;
 /// The files below `crates/` that may name the `psql` binary, and why that is safe.
 const MAY_START_PSQL: [(&str, &str); 12] = [
     ("ennead-components/src/postgres/client.rs", "fixed SQL, a stand-in, or `psql --superuser`"),
-    ("ennead-components/src/backup/scratch.rs", "fixed SQL"),
-    ("ennead-components/src/backup/copy.rs", "`psql --copy`, in the sandbox"),
+    ("ennead-components/src/backup/restore/scratch_database.rs", "fixed SQL"),
+    ("ennead-components/src/backup/restore/copy.rs", "`psql --copy`, in the sandbox"),
     ("ennead-components/src/postgres/apply.rs", "tries the login of `app`"),
     ("ennead-components/src/postgres/plan.rs", "installs a faster wrapper"),
     ("ennead-components/src/postgres/templates/end-readers", "fixed SQL"),
@@ -16,7 +16,7 @@ const MAY_START_PSQL: [(&str, &str); 12] = [
     ("ennead-components/src/pooler/plan.rs", "PgBouncer's console"),
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
     ("ennead-platform/src/supabase/project/migrate.rs", "as a stand-in, in the sandbox"),
-    ("ennead-transfer/src/job/scratch.rs", "a scratch instance, in the sandbox"),
+    ("ennead-transfer/src/import/scratch.rs", "a scratch instance, in the sandbox"),
     ("ennead/src/commands/new_project/steps.rs", "ennead's own command"),
 ];
 

@@ -5,6 +5,7 @@
 //! through `deploy_keys/` for those who have no vault.
 
 mod activity;
+pub mod app_objects;
 mod balancers;
 mod bucket;
 mod build_paths;
@@ -19,7 +20,6 @@ pub mod deploy;
 pub mod deploy_keys;
 mod docker;
 mod dockerfile;
-mod downtime;
 mod export;
 mod files;
 mod functions;
@@ -40,12 +40,12 @@ mod preview;
 mod prune;
 pub mod registries;
 pub mod release;
-pub mod renew;
+pub mod renew_secrets;
 mod rollout;
 pub mod routes;
 mod secrets;
 mod settings;
-pub mod stand_ins;
+mod stand_ins;
 pub mod survey;
 #[cfg(test)]
 mod testing;
@@ -55,6 +55,7 @@ mod tls_hint;
 pub mod traffic;
 mod upload;
 pub mod versions;
+mod volume_downtime;
 mod waves;
 
 use ennead_model::{App, AppName};

@@ -8,7 +8,7 @@ use ennead_host::clock;
 use ennead_model::{App, AppName, Inventory, NodeName, RunningApp};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
-use ennead_platform::{Global, partial, supabase, volumes};
+use ennead_platform::{Global, partial_restore, supabase, volumes};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
@@ -26,9 +26,7 @@ use crate::registries::{self, known_name};
 use crate::release::{IfUnchanged, Version};
 use crate::routes::{self, Stages};
 use crate::survey::{self, Survey};
-use crate::{
-    bucket, build_secrets, deploy, find, image, listing, open_backups, origin, prune, stand_ins,
-};
+use crate::{bucket, build_secrets, deploy, find, image, listing, open_backups, origin, prune};
 
 /// Chooses the applications and plans their deploy. Lists their secrets that were created after
 /// `begun`, the time just before the session was opened.
@@ -57,7 +55,6 @@ pub async fn carry_out(
 ) -> Result<(), CommandError> {
     // Building needs no lock, so others can change the platform in the meantime.
     let built = image::make_all(global, session.spec(), &plan.apps, Some(session.vault())).await?;
-    stand_ins::refuse(global, session.spec(), &plan.apps, &built).await?;
     let mut versions = Vec::new();
     for (app, image) in plan.apps.iter().zip(&built) {
         let (settings, image) = (deploy::settings(session, app)?, known_name(&app.name, image));
@@ -79,7 +76,7 @@ pub async fn carry_out(
     };
     let unprepared: Vec<&App> = plan.apps.iter().copied().filter(|it| !is_prepared(it)).collect();
     tokio::try_join!(
-        Box::pin(partial::refuse_deploy(session, &unprepared)),
+        Box::pin(partial_restore::refuse_deploy(session, &unprepared)),
         Box::pin(test_buckets(session, &cluster, &plan.apps, options))
     )?;
     plan_pruning(session, &survey.deployed, plan, options)?;

@@ -5,7 +5,6 @@ use std::time::Duration;
 
 use ennead_audit::{Event, Tally, Verdict, Who};
 use ennead_components::kubernetes;
-use ennead_components::kubernetes::manifest::config_map;
 use ennead_components::status::Metrics;
 use ennead_executor::audit::Recorder;
 use ennead_host::{Command, Host as _, LocalHost, clock, files};
@@ -21,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 
 use super::Grant;
+use crate::app_objects::manifest::config_map;
 use crate::cluster::Cluster;
 use crate::objects::Kind;
 use crate::objects::prelude::*;
@@ -56,8 +56,10 @@ impl Use {
         let mut metrics = Metrics::default();
         metrics.add("ennead_change_time_seconds", &labels, self.began.as_second());
 
+        // The audit log's file has this type too. The exporter drops the series of a second type.
+        let text = format!("# TYPE ennead_change_time_seconds gauge\n{metrics}");
         let path = format!("/var/lib/ennead-metrics/changed-{app}.prom");
-        if let Err(error) = files::write(path.as_str().into(), metrics.to_string()) {
+        if let Err(error) = files::write(path.as_str().into(), text) {
             tracing::debug!(%error, "the change is not announced");
         }
     }

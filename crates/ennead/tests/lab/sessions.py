@@ -3,10 +3,11 @@ import json
 import os
 import pathlib
 import subprocess
-import time
 import unittest
 
-os.environ.update(PATH="/usr/lib/postgresql/17/bin:/usr/local/bin:/usr/sbin:/usr/bin", LC_ALL="C.UTF-8", PGHOST="/tmp", HOME="/tmp")
+from support import output, run, send, wait_until
+
+os.environ.update(PGHOST="/tmp", HOME="/tmp")
 MIGRATOR = "postgresql://shop_migrate:p@localhost/shop"
 DIRECT = "postgresql://shop_0000001:p@localhost/shop"
 POOLED = "postgresql://shop_0000001@localhost:6432/shop"
@@ -30,14 +31,8 @@ logfile = /tmp/pgbouncer.log
 """
 
 
-def run(*argv, stdin="", user="postgres"):
-    done = subprocess.run(argv, user=user, input=stdin, capture_output=True, text=True, cwd="/tmp")
-    assert done.returncode == 0, f"{argv[:3]}: {done.stdout}{done.stderr}"
-    return done.stdout.strip()
-
-
 def sql(text, url=DIRECT):
-    return run("psql", "-XqAt", url, "-v", "ON_ERROR_STOP=1", stdin=text)
+    return output("psql", "-XqAt", url, "-v", "ON_ERROR_STOP=1", stdin=text)
 
 
 def start(test, *argv):
@@ -53,14 +48,11 @@ def say(session, text):
 
 
 def wait_for(expected, look):
-    deadline = time.monotonic() + 60
-    while (seen := look()) != expected:
-        assert time.monotonic() < deadline, f"{seen!r} instead of {expected!r}"
-        time.sleep(0.05)
+    wait_until(f"it is {expected!r}", lambda: look() == expected, seconds=60, pause=0.05, explain=look)
 
 
 def ask(task):
-    return json.loads(run("ennead", "node", "migration", stdin=json.dumps(dict(url=MIGRATOR, task=task))))
+    return json.loads(output("ennead", "node", "migration", stdin=json.dumps(dict(url=MIGRATOR, task=task))))
 
 
 def setUpModule():
@@ -75,7 +67,7 @@ def setUpModule():
     run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", f"-k /tmp -c fsync=off {tls}", "start")
 
     application = dict(database="shop", order="platform", login="shop_0000001", migrator="shop_migrate", password="p", old_password="Keep")
-    run("ennead", "node", "database", "/tmp", stdin=json.dumps({"ensure-application": [application, dict(named={}, others=60)]}))
+    send({"ensure-application": [application, dict(named={}, others=60)]})
     sql("CREATE ROLE watcher LOGIN; CREATE ROLE other LOGIN; CREATE DATABASE other", "postgres")
 
 
@@ -100,18 +92,31 @@ class Migrations(unittest.TestCase):
         self.assertEqual(sql("SELECT amount, (SELECT count(*) FROM versions) FROM prices"), "500|0")
 
     def test_a_stamp_keeps_the_comment_and_ends_with_a_restore(self):
-        stamps = lambda: [line for line in ask("Describe") if line.startswith("migration")]
+        stamps = lambda: ask("Describe")["stamps"]
         comment = lambda: sql("SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'shop'")
         sql("COMMENT ON DATABASE shop IS 'it''s ours'")
         for app, digest in [("api", "1"), ("api-2", "2"), ("api", "3"), ("gone", "4"), ("gone", None)]:
             ask({"Stamp": dict(app=app, digest=digest)})
-        self.assertEqual(stamps(), ["migration api-2 2", "migration api 3"])
+        self.assertEqual(stamps(), {"api-2": "2", "api": "3"})
+        self.assertIn("plpgsql", ask("Describe")["extensions"])
+        self.assertIn("shop_migrate", ask("Describe")["logins"])
 
-        run("ennead", "node", "database", "/tmp", stdin=json.dumps({"forget-migrations": None}))
-        self.assertEqual((stamps(), comment()), ([], "it's ours"))
+        send({"forget-migrations": None})
+        self.assertEqual((stamps(), comment()), ({}, "it's ours"))
 
         sql("COMMENT ON DATABASE shop IS 'ennead has migrated api 3 in 1'")
-        self.assertEqual(stamps(), [], "that stamp is another database's")
+        self.assertEqual(stamps(), {}, "that stamp is another database's")
+
+    def test_only_the_start_of_a_huge_comment_is_read(self):
+        length = lambda: int(sql("SELECT length(shobj_description(oid, 'pg_database')) FROM pg_database WHERE datname = 'shop'"))
+        for change in [
+            lambda: ask({"Stamp": dict(app="api", digest="1")}),
+            lambda: run("ennead", "node", "database", "/tmp", stdin=json.dumps({"forget-migrations": None})),
+        ]:
+            sql("DO $$ BEGIN EXECUTE format('COMMENT ON DATABASE shop IS %L', E'ennead has migrated x\\n' || repeat('a', 1000000)); END $$")
+            change()
+            self.assertLess(length(), 101000)
+        sql("COMMENT ON DATABASE shop IS NULL")
 
 
 class Pools(unittest.TestCase):

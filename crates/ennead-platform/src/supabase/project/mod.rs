@@ -14,13 +14,13 @@ use ennead_components::supabase::{DATABASE, STORAGE};
 use ennead_database::{Connection, Identifier};
 use ennead_host::Command;
 use ennead_model::{App, NodeName, Severity};
-use ennead_spec::{Migration, Migrations};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
 use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
+use super::migrations::{Migration, Migrations};
 use super::{database, is_in_spec, run_as_owner, uses_database};
 use crate::database::{exists, owner, primary};
 use crate::progress::{say_with_time, tell_while};
@@ -167,7 +167,7 @@ impl Project {
             format!("the baseline {} needs an empty database, but this one has tables", dump.file);
         Err(CommandError::failed(message)
             .hint("to keep them, add its version and all older ones to supabase_migrations.schema_migrations")
-            .hint("to start again, see docs/guide/supabase.md#a-dump-as-the-baseline"))
+            .hint("to start again, see docs/reference/supabase.md#a-dump-as-the-baseline"))
     }
 
     /// Fails before the first migration if a later one is certain to fail.

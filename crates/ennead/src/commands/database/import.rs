@@ -8,14 +8,14 @@ use ennead_database::superuser::{
 use ennead_host::terminal;
 use ennead_platform::backups::{back_up, repositories};
 use ennead_platform::database::{ask, create_extension, exists, primary, shares};
+use ennead_platform::disk_space::Disks;
 use ennead_platform::import::{self, Job};
 use ennead_platform::operation::confirm;
-use ennead_platform::partial::refuse_restoring;
+use ennead_platform::partial_restore::refuse_restoring;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
-use ennead_platform::space::Disks;
 use ennead_terminal::units::size;
-use ennead_transfer::job::{Order, Task};
+use ennead_transfer::import::{Order, Task};
 use ennead_transfer::{Facts, OPEN_SOURCE, Source};
 use secrecy::ExposeSecret as _;
 
@@ -344,7 +344,7 @@ async fn read_source() -> Result<Source, CommandError> {
 
     let source = Source::from_url(url.expose_secret()).map_err(|error| {
         CommandError::usage(format!("standard input: {error}"))
-            .hint("see docs/guide/move-in.md; to import a dump, name its file after the database")
+            .hint("see docs/guide/import.md; to import a dump, name its file after the database")
     })?;
     if !source.is_verified() {
         ui::say("The source's certificate is not verified, as its `sslmode` says.");

@@ -8,9 +8,9 @@ use ennead_database::Password;
 use ennead_host::environment;
 use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_platform::database::primary;
+use ennead_platform::disk_space::Disks;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
-use ennead_platform::space::Disks;
 use ennead_platform::supabase::database;
 use ennead_platform::tunnel::Tunnel;
 use ennead_terminal::confirm::require_name;
@@ -69,7 +69,7 @@ fn source() -> Result<Project, CommandError> {
     let read = |name: &str| {
         environment::read(name).ok_or_else(|| {
             CommandError::usage(format!("the variable {name} is not set"))
-                .hint("see \"Move in\" in docs/guide/supabase.md")
+                .hint("see docs/guide/supabase.md#import-a-hosted-project")
         })
     };
     let invalid = |name: &'static str| move |error| CommandError::usage(format!("{name}: {error}"));
