@@ -1,8 +1,8 @@
 //! Decides how well this load balancer can serve, whether it yields to another one, and whether it
 //! closes. Pure.
 //!
-//! Each load balancer judges only itself. While users reach it, it gives up only for one that says
-//! it can serve. So a fault that hits all changes nothing. Applications never count.
+//! Each load balancer judges only itself. While it hears another one, it gives up only for one that
+//! says it can serve. So a fault that hits all changes nothing. Applications alone never count.
 
 use std::time::Duration;
 
@@ -33,6 +33,8 @@ pub(super) enum Fitness {
     Impaired,
     /// It reaches neither, or not the primary that others in its network zone reach.
     Isolated,
+    /// It hears no other load balancer and no application, so its users get only error pages.
+    Alone,
     /// It reaches nothing through its public interface.
     Offline,
     /// It does not say, or is out of use.
@@ -48,7 +50,7 @@ impl Fitness {
     pub(super) fn yields_to(self, other: Self) -> bool {
         match self {
             Self::Impaired => other == Self::Good,
-            Self::Isolated | Self::Offline => other.serves(),
+            Self::Isolated | Self::Alone | Self::Offline => other.serves(),
             Self::Good | Self::Recovering | Self::Unknown => false,
         }
     }
@@ -57,6 +59,7 @@ impl Fitness {
         match self {
             Self::Impaired => Some("its network loses packets, or is partly cut"),
             Self::Isolated => Some("it is cut off from the database's primary"),
+            Self::Alone => Some("it reaches no application and no other load balancer"),
             Self::Offline => Some("it reaches nothing through its public interface"),
             Self::Good | Self::Recovering | Self::Unknown => None,
         }
@@ -115,10 +118,19 @@ impl Judge {
         };
 
         self.fitness = own;
-        // One that is offline serves nobody, and may hear no peer although they hear it.
-        let is_outdone = own == Fitness::Offline || peers.iter().any(|peer| own.yields_to(*peer));
-        count(&mut self.outdone, is_outdone);
-        count(&mut self.replaceable, own == Fitness::Isolated && other_site_serves);
+        // A peer may still hear one that cannot serve and hears no peer. If all peers are dead
+        // instead, yielding changes nothing, because nobody takes the address.
+        let is_useless = match own {
+            Fitness::Alone | Fitness::Offline => true,
+            Fitness::Isolated => {
+                !peers.is_empty() && peers.iter().all(|it| *it == Fitness::Unknown)
+            }
+            _ => false,
+        };
+        count(&mut self.outdone, is_useless || peers.iter().any(|peer| own.yields_to(*peer)));
+        // One that is alone need not wait for others to notice the same fault: it hears none.
+        let is_cut_off = own == Fitness::Isolated || found == Fitness::Alone;
+        count(&mut self.replaceable, is_cut_off && other_site_serves);
     }
 
     /// Returns whether this node stays out of Keepalived's election.

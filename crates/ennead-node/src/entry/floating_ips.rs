@@ -230,7 +230,8 @@ fn holder(
 
     let Some((report, age)) = watch.report_of(peer?) else {
         // A node that hears nobody must not keep taking the address from one that serves.
-        return (watch.judge().fitness == Fitness::Isolated).then_some(Holder::Rival);
+        let is_cut_off = matches!(watch.judge().fitness, Fitness::Isolated | Fitness::Alone);
+        return is_cut_off.then_some(Holder::Rival);
     };
     if report.opposes(age, master_for) {
         return Some(Holder::Rival);

@@ -185,7 +185,7 @@ impl<'a> Zone<'a> {
         // A load balancer whose daemon restarts is off the roster, but still serves.
         let report = probe(address.ip).await;
         let is_served =
-            report.is_some_and(|it| !matches!(it.fitness, Fitness::Isolated | Fitness::Offline));
+            report.is_some_and(|it| it.fitness.serves() || it.fitness == Fitness::Unknown);
         // The probe may have taken long.
         if is_served || !self.is_borrower(address.ip) {
             return Ok(());

@@ -9,7 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use camino::Utf8Path;
-use ennead_components::haproxy::SOCKET;
+use ennead_components::haproxy::{PUBLIC_SOCKET, SOCKET};
 use ennead_components::keepalived::{OUT_OF_USE, YIELDS_PATH};
 use ennead_host::clock::{Stopwatch, now, pause_for};
 use ennead_host::{Command, Host as _, LocalHost, files};
@@ -49,7 +49,8 @@ struct State {
     heard: BTreeMap<Ipv4Addr, Heard>,
     /// The fault that the probes of etcd and the primary show.
     inside: Option<Fitness>,
-    is_offline: bool,
+    /// The fault that the probes of other load balancers show.
+    outside: Option<Fitness>,
     /// Whether other load balancers in the network zone reach a primary that this one does not.
     is_blind: bool,
     /// The addresses in whose favour DNS has dropped this site.
@@ -145,12 +146,19 @@ impl<'a> Watch<'a> {
         if others.is_empty() {
             return;
         }
+        let answers = |address| self.heard(address, ANSWER_MAX).is_some() && !is_here(address);
         loop {
             // If no other load balancer answers, the cloud's API shows whose fault that is.
-            let is_online =
-                others.iter().any(|it| self.heard(*it, ANSWER_MAX).is_some() && !is_here(*it))
-                    || connects(&self.config.cloud.endpoint).await;
-            self.state().is_offline = !is_online;
+            let fault = if others.iter().any(|it| answers(*it)) {
+                None
+            } else if !connects(&self.config.cloud.endpoint).await {
+                Some(Fitness::Offline)
+            } else if self.config.peers.iter().any(|it| answers(it.private)) {
+                None
+            } else {
+                has_lost_all_applications().await.then_some(Fitness::Alone)
+            };
+            self.state().outside = fault;
             pause_for(ROUND_EVERY).await;
         }
     }
@@ -184,9 +192,10 @@ impl<'a> Watch<'a> {
     async fn act(&self, board: &Board) {
         let mut last = Report::default();
         loop {
-            let reports = self.config.peers.iter().filter_map(|peer| self.report_of(peer));
-            let peers: Vec<Fitness> = reports.map(|(report, _)| report.fitness).collect();
-            let (found, replaceable) = (self.found(), self.replaceable());
+            let reports = self.config.peers.iter().map(|peer| self.report_of(peer));
+            let peers: Vec<Fitness> = reports.map(|it| it.unwrap_or_default().0.fitness).collect();
+            let found = self.found();
+            let replaceable = self.replaceable(found);
             self.state().judge.round(found, &peers, !replaceable.is_empty());
 
             let judge = self.judge();
@@ -216,8 +225,8 @@ impl<'a> Watch<'a> {
         let is_bad = bad_networks().contains(&self.config.node) || !is_in_network(self.config);
         let otherwise = if is_bad { Fitness::Impaired } else { Fitness::Good };
         let state = self.state();
-        if state.is_offline {
-            Fitness::Offline
+        if let Some(fault) = state.outside {
+            fault
         } else if state.is_blind {
             Fitness::Isolated
         } else {
@@ -226,8 +235,10 @@ impl<'a> Watch<'a> {
     }
 
     /// Returns this site's addresses whose users another site can serve.
-    fn replaceable(&self) -> BTreeSet<Ipv4Addr> {
+    fn replaceable(&self, found: Fitness) -> BTreeSet<Ipv4Addr> {
         let serves = |ip: &Ipv4Addr| match self.heard(*ip, ANSWER_MAX) {
+            // No other site can serve worse.
+            _ if found == Fitness::Alone => !self.is_own(*ip),
             Some(heard) => heard.steady >= STEADY_AFTER,
             None => self.state().preferred.contains(ip),
         };
@@ -254,6 +265,16 @@ pub(super) async fn sees_primary() -> bool {
     let statistics = ask(SOCKET.into(), "show stat -1 2 -1").await;
     let is_up = |line: &str| line.starts_with("write,BACKEND,") && line.contains(",UP,");
     statistics.is_ok_and(|it| it.lines().any(is_up))
+}
+
+/// Returns whether the public HAProxy has routes to applications, and all their checks fail.
+async fn has_lost_all_applications() -> bool {
+    /// The column `status`. Source: HAProxy 3.0 management guide, "CSV format".
+    const STATUS: usize = 17;
+    let Ok(servers) = ask(PUBLIC_SOCKET.into(), "show stat -1 4 -1").await else { return false };
+    let of_routes = servers.lines().filter(|line| line.starts_with("route_"));
+    let states: Vec<&str> = of_routes.filter_map(|line| line.split(',').nth(STATUS)).collect();
+    !states.is_empty() && states.iter().all(|it| it.starts_with("DOWN") || it.starts_with("MAINT"))
 }
 
 /// Returns those of a record's addresses that DNS names now; none if it does not answer.

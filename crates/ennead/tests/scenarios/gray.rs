@@ -38,6 +38,20 @@ pub(super) fn checks() -> Checks {
         lab.drill(&format!("gray-failure --app visits --fault private-cut --node {spare}"));
         assert_eq!(holder_and_spare(lab)[0], holder);
     });
+    checks.run("a holder that hears no other server gives the address up", |lab| {
+        wait_until("the primaries are at home", || are_at_home(lab));
+        let [holder, spare] = holder_and_spare(lab);
+        // A primary would be fenced.
+        if lab.primary() == holder {
+            lab.place.ennead(&["database", "switchover", "--to", spare]).succeeds();
+        }
+        let since = jiff::Timestamp::now().as_second();
+        lab.drill(&format!("gray-failure --app visits --fault one-way --node {holder}"));
+
+        assert_eq!(holder_and_spare(lab)[0], spare);
+        let log = lab.on_ok(holder, &format!("journalctl --unit ennead-entry --since @{since}"));
+        assert!(log.contains("Alone") && log.contains("is_closed: true"), "{log}");
+    });
     checks.run("a replica's disk stalls", |lab| {
         let primary = lab.primary();
         let replica = NEAR.into_iter().find(|node| *node != primary).unwrap();

@@ -1,6 +1,6 @@
 //! Simulates a site with two load balancers, in rounds. The first one has the address.
 
-use super::Fitness::{Good, Impaired, Isolated, Offline};
+use super::Fitness::{Alone, Good, Impaired, Isolated, Offline};
 use super::*;
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -10,12 +10,18 @@ enum Fault {
     Deaf,
     /// It sends nothing to the private network.
     Mute,
+    /// It receives nothing from other servers, on either network.
+    OneWay,
+    /// The same on a node that runs a replica of an application.
+    OneWayWithReplica,
     PublicCut,
     Loss,
     StalledDisk,
     Frozen,
 }
-use Fault::{Deaf, Frozen, Loss, Mute, PrivateCut, PublicCut, StalledDisk};
+use Fault::{
+    Deaf, Frozen, Loss, Mute, OneWay, OneWayWithReplica, PrivateCut, PublicCut, StalledDisk,
+};
 
 type Faults = [(usize, Fault)];
 
@@ -24,8 +30,12 @@ fn has(faults: &Faults, node: usize, any: &[Fault]) -> bool {
 }
 
 fn found(faults: &Faults, node: usize) -> Fitness {
-    let causes: [(&[Fault], _); 3] =
-        [(&[PublicCut], Offline), (&[PrivateCut, Deaf, Mute], Isolated), (&[Loss], Impaired)];
+    let causes: [(&[Fault], _); 4] = [
+        (&[PublicCut], Offline),
+        (&[OneWay], Alone),
+        (&[PrivateCut, Deaf, Mute, OneWayWithReplica], Isolated),
+        (&[Loss], Impaired),
+    ];
     causes.iter().find(|(any, _)| has(faults, node, any)).map_or(Good, |it| it.1)
 }
 
@@ -57,7 +67,8 @@ impl Site {
     fn step(&mut self, faults: &Faults, round: u32, own: usize) {
         let peer = 1 - own;
         let either = |any: &[Fault]| has(faults, own, any) || has(faults, peer, any);
-        let is_apart = either(&[PublicCut]) && either(&[PrivateCut, Deaf, Mute]);
+        let is_apart = either(&[OneWay, OneWayWithReplica])
+            || (either(&[PublicCut]) && either(&[PrivateCut, Deaf, Mute]));
         if is_apart || has(faults, peer, &[Frozen]) || (either(&[Loss]) && round % 5 == 1) {
             self.heard[own].1 += 1;
         } else {
@@ -70,14 +81,17 @@ impl Site {
         self.judges[own].round(found(faults, own), &[fitness], false);
 
         // Of two masters that hear each other, the first stays.
-        let is_deaf =
-            either(&[PrivateCut]) || has(faults, own, &[Deaf]) || has(faults, peer, &[Mute]);
+        let is_deaf = either(&[PrivateCut])
+            || has(faults, own, &[Deaf, OneWay, OneWayWithReplica])
+            || has(faults, peer, &[Mute]);
         let follows = !is_deaf && self.elected[peer] > 0 && (own == 1 || self.elected[own] == 0);
         let is_elected = !(follows || self.judges[own].yields() || has(faults, own, &[Frozen]));
         count(&mut self.elected[own], is_elected);
 
         let takes = is_elected && !report.opposes(age, seconds(self.elected[own]));
-        if takes && self.holder != own && !has(faults, own, &[PublicCut]) {
+        let is_cut_off = matches!(self.judges[own].fitness, Isolated | Alone);
+        let is_unsure = is_cut_off && fitness == Fitness::Unknown;
+        if takes && !is_unsure && self.holder != own && !has(faults, own, &[PublicCut]) {
             self.holder = own;
             self.moves += 1;
         }
@@ -112,6 +126,19 @@ fn after_any_one_or_two_faults_the_address_moves_at_most_once_to_who_serves_best
     }
 }
 
+/// It is still heard, so Keepalived on the other one sees no reason to take over.
+#[test]
+fn a_holder_that_hears_nobody_gives_the_address_up() {
+    for fault in [OneWay, OneWayWithReplica] {
+        let mut site = Site::new();
+        site.run(&[(0, fault)], 10);
+        assert_eq!(site.holder, 1, "{fault:?}");
+        site.run(&[(0, fault)], 100);
+        site.run(&[], 100);
+        assert_eq!(site.moves, 1, "{fault:?}");
+    }
+}
+
 #[test]
 fn a_flood_that_follows_the_address_stops_moving_it() {
     let mut site = Site::new();
@@ -127,6 +154,9 @@ fn only_lasting_isolation_closes_and_never_the_last_site() {
         (Isolated, 5, true, true),
         (Isolated, 4, true, false),
         (Isolated, 99, false, false),
+        (Alone, 3, true, true),
+        (Alone, 2, true, false),
+        (Alone, 99, false, false),
         (Impaired, 99, true, false),
         (Offline, 99, true, false),
     ] {
