@@ -1,5 +1,7 @@
 //! The client of a drill: it sends requests while something fails, and records their results.
 
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -19,6 +21,8 @@ use crate::frame::stopped;
 pub(crate) const SERVED_MAX: Duration = Duration::from_mins(2);
 /// How often results are checked.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
+/// How often a long drill says which requests have failed.
+const TELL_EVERY: Duration = Duration::from_secs(5);
 
 /// Why a request failed.
 pub(crate) enum Failure {
@@ -70,6 +74,33 @@ impl Client {
             self.send(None, once).await;
             pause_for(LOOK_EVERY).await;
         }
+    }
+
+    /// Prints how many requests fail and why, so that the log shows which step hurts. Never
+    /// returns.
+    pub(crate) async fn tell_failures<T>(&self) -> T {
+        let mut told = Duration::ZERO;
+        loop {
+            pause_for(TELL_EVERY).await;
+            let now = self.clock.elapsed();
+            for (why, count) in self.failures(told..now) {
+                say_with_time(&format!("  {count} failed: {why}"));
+            }
+            told = now;
+        }
+    }
+
+    /// Counts the requests that have failed in this time, by their errors.
+    fn failures(&self, time: Range<Duration>) -> BTreeMap<String, usize> {
+        let mut counts = BTreeMap::new();
+        for request in self.requests().iter() {
+            if let (Some(ended), Some(why)) = (request.ended, &request.error)
+                && time.contains(&ended)
+            {
+                *counts.entry(why.clone()).or_default() += 1;
+            }
+        }
+        counts
     }
 
     fn requests(&self) -> MutexGuard<'_, Vec<Request>> {

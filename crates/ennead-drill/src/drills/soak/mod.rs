@@ -91,6 +91,7 @@ impl Soak<'_> {
         let ended = tokio::select! {
             ended = Box::pin(self.walk(seed, duration, &writer)) => ended,
             error = users.visit(self.session, &self.users) => Err(error),
+            never = self.users.tell_failures() => never,
         };
 
         let mut reasons: Vec<String> = ended.err().map(|error| error.message).into_iter().collect();
