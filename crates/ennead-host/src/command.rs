@@ -157,4 +157,11 @@ impl Output {
         let tail = self.stderr.get(start..).unwrap_or_default();
         String::from_utf8_lossy(tail).trim().to_owned()
     }
+
+    /// Returns the error with which an `ennead node` command has ended, without the log before it.
+    /// `None` if it has printed none, as when it was killed.
+    pub fn ennead_error(&self) -> Option<String> {
+        let printed = format!("\n{}", self.stderr_tail());
+        printed.split_once("\nerror: ").map(|(_, error)| error.to_owned())
+    }
 }

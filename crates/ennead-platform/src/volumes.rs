@@ -294,8 +294,8 @@ pub async fn run(
         return Ok(output.stdout);
     }
 
-    let why = output.stderr_tail();
-    Err(CommandError::failed(format!("{what} on {worker}: {}", why.trim_start_matches("error: "))))
+    let why = output.ennead_error().unwrap_or_else(|| output.stderr_tail());
+    Err(CommandError::failed(format!("{what} on {worker}: {why}")))
 }
 
 /// Like [`tell_while`], but also says why the work waits. The node writes that to `note`.

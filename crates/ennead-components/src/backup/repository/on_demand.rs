@@ -60,9 +60,6 @@ pub async fn back_up_to_bucket(
         return Ok(());
     }
 
-    // The node's log comes before its error.
-    let log = output.stderr_tail();
-    let why = log.lines().find_map(|line| line.strip_prefix("error: "));
-    let why = why.map_or_else(|| gist(&log), str::to_owned);
+    let why = output.ennead_error().unwrap_or_else(|| gist(&output.stderr_tail()));
     Err(failure(format!("{} cannot back up to the bucket: {why}", host.name())))
 }
