@@ -20,7 +20,7 @@ const PLAN_RATE: u32 = 100_000;
 /// layout.
 const GROUPS: &str = "cd /sys/fs/cgroup; cd unified 2> /dev/null; cd system.slice";
 const SECONDS: u32 = 20;
-/// With the default settings, a load balancer accepts 4,000 connections from users.
+/// The load balancers that share the 10,000 connections.
 const BALANCERS: f64 = 3.0;
 
 /// Returns the tables of a site with one load balancer.
