@@ -33,7 +33,7 @@ pub(super) enum Fitness {
     Impaired,
     /// It reaches neither, or not the primary that others in its network zone reach.
     Isolated,
-    /// It hears no other load balancer and no application, so its users get only error pages.
+    /// It reaches no other load balancer, no application and no primary.
     Alone,
     /// It reaches nothing through its public interface.
     Offline,
@@ -92,12 +92,19 @@ pub(super) struct Judge {
     sound: u32,
     relapses: u32,
     outdone: u32,
+    deaf: u32,
     replaceable: u32,
 }
 
 impl Judge {
     /// Counts a round, with what this node has `found` about itself and what its `peers` report.
-    pub(super) fn round(&mut self, found: Fitness, peers: &[Fitness], other_site_serves: bool) {
+    pub(super) fn round(
+        &mut self,
+        found: Fitness,
+        peers: &[Fitness],
+        other_site_serves: bool,
+        is_elected: bool,
+    ) {
         count(&mut self.faulty, found.fault().is_some());
         // A fault that flickers is still one fault.
         let is_new = self.relapses == 0 || self.sound >= TRUSTED_AFTER;
@@ -118,16 +125,17 @@ impl Judge {
         };
 
         self.fitness = own;
-        // A peer may still hear one that cannot serve and hears no peer. If all peers are dead
-        // instead, yielding changes nothing, because nobody takes the address.
-        let is_useless = match own {
-            Fitness::Alone | Fitness::Offline => true,
-            Fitness::Isolated => {
-                !peers.is_empty() && peers.iter().all(|it| *it == Fitness::Unknown)
-            }
-            _ => false,
-        };
-        count(&mut self.outdone, is_useless || peers.iter().any(|peer| own.yields_to(*peer)));
+        // One that is offline serves nobody, and may hear no peer although they hear it.
+        let is_outdone = own == Fitness::Offline || peers.iter().any(|peer| own.yields_to(*peer));
+        count(&mut self.outdone, is_outdone);
+
+        // The peers may still hear a master that hears none of them. If they are dead instead,
+        // nobody takes the address from it, so it gets elected and takes the address first.
+        let hears_no_peer = !peers.is_empty() && peers.iter().all(|it| *it == Fitness::Unknown);
+        let is_deaf = hears_no_peer && matches!(own, Fitness::Isolated | Fitness::Alone);
+        let was_elected = is_elected || self.deaf > 0;
+        count(&mut self.deaf, is_deaf && was_elected);
+
         // One that is alone need not wait for others to notice the same fault: it hears none.
         let is_cut_off = own == Fitness::Isolated || found == Fitness::Alone;
         count(&mut self.replaceable, is_cut_off && other_site_serves);
@@ -135,7 +143,7 @@ impl Judge {
 
     /// Returns whether this node stays out of Keepalived's election.
     pub(super) fn yields(&self) -> bool {
-        self.outdone >= SURE_AFTER
+        self.outdone >= SURE_AFTER || self.deaf >= SURE_AFTER
     }
 
     pub(super) fn report(&self, is_elected: bool) -> Report {

@@ -153,7 +153,9 @@ impl<'a> Watch<'a> {
                 None
             } else if !connects(&self.config.cloud.endpoint).await {
                 Some(Fitness::Offline)
-            } else if self.config.peers.iter().any(|it| answers(it.private)) {
+            } else if self.config.peers.iter().any(|it| answers(it.private)) || sees_primary().await
+            {
+                // A flood can silence other sites and applications, but not the database's checks.
                 None
             } else {
                 has_lost_all_applications().await.then_some(Fitness::Alone)
@@ -196,10 +198,11 @@ impl<'a> Watch<'a> {
             let peers: Vec<Fitness> = reports.map(|it| it.unwrap_or_default().0.fitness).collect();
             let found = self.found();
             let replaceable = self.replaceable(found);
-            self.state().judge.round(found, &peers, !replaceable.is_empty());
+            let is_elected = is_elected(self.config);
+            self.state().judge.round(found, &peers, !replaceable.is_empty(), is_elected);
 
             let judge = self.judge();
-            let report = judge.report(is_elected(self.config));
+            let report = judge.report(is_elected);
             if std::mem::replace(&mut last, report) != report {
                 tracing::info!(?report, "this load balancer's state has changed");
                 board.change(|status| status.fault = report.fitness.fault().map(str::to_owned));
@@ -238,7 +241,7 @@ impl<'a> Watch<'a> {
     fn replaceable(&self, found: Fitness) -> BTreeSet<Ipv4Addr> {
         let serves = |ip: &Ipv4Addr| match self.heard(*ip, ANSWER_MAX) {
             // No other site can serve worse.
-            _ if found == Fitness::Alone => !self.is_own(*ip),
+            _ if found == Fitness::Alone => !self.is_own(*ip) && !is_here(*ip),
             Some(heard) => heard.steady >= STEADY_AFTER,
             None => self.state().preferred.contains(ip),
         };

@@ -78,7 +78,7 @@ impl Site {
         let seconds = |rounds: u32| Duration::from_secs(rounds.into());
         let (report, age) = (self.heard[own].0, seconds(self.heard[own].1));
         let fitness = if age < HEARD_FOR { report.fitness } else { Fitness::Unknown };
-        self.judges[own].round(found(faults, own), &[fitness], false);
+        self.judges[own].round(found(faults, own), &[fitness], false, self.elected[own] > 0);
 
         // Of two masters that hear each other, the first stays.
         let is_deaf = either(&[PrivateCut])
@@ -90,7 +90,8 @@ impl Site {
 
         let takes = is_elected && !report.opposes(age, seconds(self.elected[own]));
         let is_cut_off = matches!(self.judges[own].fitness, Isolated | Alone);
-        let is_unsure = is_cut_off && fitness == Fitness::Unknown;
+        // A new master takes the address without asking who has it.
+        let is_unsure = is_cut_off && fitness == Fitness::Unknown && self.elected[own] > 1;
         if takes && !is_unsure && self.holder != own && !has(faults, own, &[PublicCut]) {
             self.holder = own;
             self.moves += 1;
@@ -139,6 +140,18 @@ fn a_holder_that_hears_nobody_gives_the_address_up() {
     }
 }
 
+/// Keepalived needs several rounds to elect a node that has yielded.
+#[test]
+fn the_last_load_balancer_can_be_elected_even_if_it_is_isolated() {
+    let mut judge = Judge::default();
+    for (peer, yields) in [(Good, true), (Fitness::Unknown, false)] {
+        for _ in 0..10 {
+            judge.round(Isolated, &[peer], false, false);
+        }
+        assert_eq!(judge.yields(), yields, "beside a peer that is {peer:?}");
+    }
+}
+
 #[test]
 fn a_flood_that_follows_the_address_stops_moving_it() {
     let mut site = Site::new();
@@ -162,10 +175,10 @@ fn only_lasting_isolation_closes_and_never_the_last_site() {
     ] {
         let mut judge = Judge::default();
         for _ in 0..rounds {
-            judge.round(found, &[], other_site_serves);
+            judge.round(found, &[], other_site_serves, true);
         }
         assert_eq!(judge.report(true).is_closed, closes, "{found:?} for {rounds} rounds");
-        judge.round(Good, &[], other_site_serves);
+        judge.round(Good, &[], other_site_serves, true);
         assert!(!judge.report(true).is_closed);
     }
 }
