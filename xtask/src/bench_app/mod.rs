@@ -42,12 +42,7 @@ pub(crate) fn run() -> anyhow::Result<()> {
 
     let mut go = Command::new("go");
     go.current_dir("apps/visits").env("CGO_ENABLED", "0");
-    crate::run(go.args([
-        "build",
-        "-buildvcs=false",
-        "-o",
-        &format!("../../../{DIR}/visits/visits"),
-    ]))?;
+    crate::run(go.args(["build", "-buildvcs=false", "-o", &format!("../../{DIR}/visits/visits")]))?;
 
     // A killed benchmark leaves its lab behind.
     output(&mut ennead(&["lab", "down"]))?;
