@@ -80,7 +80,10 @@ fn measure() -> anyhow::Result<String> {
             let cells =
                 parts.iter().copied().chain([parts.iter().sum()]).map(|it| format!("{it:.0}"));
             let cells = cells.collect::<Vec<_>>().join(" | ");
-            writeln!(page, "| {mode} | {rate} | {} | {cells} |", answer_cells(&report))?;
+            let row = format!("| {mode} | {rate} | {} | {cells} |", answer_cells(&report));
+            // A later step may fail, and then no page is written.
+            println!("{row}");
+            writeln!(page, "{row}")?;
             if report["passed"] != true {
                 break;
             }
