@@ -159,9 +159,27 @@ impl Output {
     }
 
     /// Returns the error with which an `ennead node` command has ended, without the log before it.
-    /// `None` if it has printed none, as when it was killed.
-    pub fn ennead_error(&self) -> Option<String> {
+    /// If it has printed none, as when it was killed, returns the gist of what it has printed.
+    pub fn ennead_error(&self) -> String {
         let printed = format!("\n{}", self.stderr_tail());
-        printed.split_once("\nerror: ").map(|(_, error)| error.to_owned())
+        match printed.split_once("\nerror: ") {
+            Some((_log, error)) => error.to_owned(),
+            None => crate::causes::gist(&printed),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Output;
+
+    #[test]
+    fn the_error_of_a_node_comes_without_its_log() {
+        let error = |stderr: &str| {
+            Output { status: 1, stdout: Vec::new(), stderr: stderr.into() }.ennead_error()
+        };
+        assert_eq!(error("INFO no error: yet\nerror: the disk is full\n"), "the disk is full");
+        assert_eq!(error("error: one\nhint: two"), "one\nhint: two");
+        assert_eq!(error("1\n2\n3\n4\n5\nKilled"), "2 | 3 | 4 | 5 | Killed");
     }
 }

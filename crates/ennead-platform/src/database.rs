@@ -141,7 +141,7 @@ async fn run_request(
     if output.status == Exit::Usage as i32 {
         return Err(other_version(node));
     }
-    let why = Text::lossy(output.ennead_error().unwrap_or_else(|| output.stderr_tail()));
+    let why = Text::lossy(output.ennead_error());
     Err(CommandError::failed(format!("the database on {node}: {why}")))
 }
 

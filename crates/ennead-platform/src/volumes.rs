@@ -294,7 +294,7 @@ pub async fn run(
         return Ok(output.stdout);
     }
 
-    let why = output.ennead_error().unwrap_or_else(|| output.stderr_tail());
+    let why = output.ennead_error();
     Err(CommandError::failed(format!("{what} on {worker}: {why}")))
 }
 

@@ -119,7 +119,7 @@ async fn answer(request: Command) -> Result<Vec<u8>, Failure> {
     if output.success() {
         return Ok(output.stdout);
     }
-    Err(Failure::new(Cause::Other, output.ennead_error().unwrap_or_else(|| output.stderr_tail())))
+    Err(Failure::new(Cause::Other, output.ennead_error()))
 }
 
 /// Returns the role that reads or loads, given the answer to `Request::StandIn`. Returns `None`,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use ennead_host::clock::wait_until;
-use ennead_host::{Command, Host, gist};
+use ennead_host::{Command, Host};
 
 use super::disk_or_bucket::Store;
 use super::{run_backup, setup};
@@ -60,6 +60,6 @@ pub async fn back_up_to_bucket(
         return Ok(());
     }
 
-    let why = output.ennead_error().unwrap_or_else(|| gist(&output.stderr_tail()));
+    let why = output.ennead_error();
     Err(failure(format!("{} cannot back up to the bucket: {why}", host.name())))
 }
