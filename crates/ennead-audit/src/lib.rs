@@ -25,5 +25,5 @@ pub use copies::{common_length, continued};
 pub use keepers::{KEEPERS, keepers};
 pub use log::{AuditLog, LogError};
 pub use record::{Event, FORMAT_VERSION, GENESIS, Head, Record, Tally, Verdict, Who, head_of};
-pub use runs::{Ending, Outdated, Run, outdated, runs};
+pub use runs::{Ending, FOUND_EMPTY, Outdated, Run, outdated, runs, since_deletion};
 pub use verify::{Problem, Wrong, read_chain};

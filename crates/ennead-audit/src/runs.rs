@@ -90,6 +90,16 @@ pub fn runs(records: &[Record]) -> Vec<Run> {
     runs
 }
 
+/// The name of the run which records that `up` has found nothing of an earlier rollout. The platform
+/// was deleted without `ennead down`, for example with its lab, or it never got a server.
+pub const FOUND_EMPTY: &str = "found empty";
+
+/// Returns the runs since the platform was last deleted.
+pub fn since_deletion(runs: &[Run]) -> &[Run] {
+    let deletion = runs.iter().rposition(|run| ["down", FOUND_EMPTY].contains(&&*run.command));
+    deletion.and_then(|at| runs.get(at + 1..)).unwrap_or(runs)
+}
+
 /// What the next `up` would revert, with the run that rolled out the newer version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outdated<'a> {
@@ -106,10 +116,10 @@ pub fn outdated<'a>(
     spec_sha256: &Digest,
     has_revision: impl Fn(u64) -> bool,
 ) -> Option<Outdated<'a>> {
-    let start = runs.iter().rposition(|run| run.command == "down").map_or(0, |down| down + 1);
-    let rollouts = || runs.iter().skip(start).filter(|run| run.command == "up");
+    let runs = since_deletion(runs);
+    let rollouts = || runs.iter().filter(|run| run.command == "up");
 
-    let sent = runs.iter().skip(start).rfind(|run| run.secrets_revision.is_some());
+    let sent = runs.iter().rfind(|run| run.secrets_revision.is_some());
     if let Some(newer) = sent.filter(|run| !run.secrets_revision.is_some_and(has_revision)) {
         return Some(Outdated::Secrets(newer));
     }

@@ -5,7 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_audit::{
-    AuditLog, Ending, Event, LogError, Outdated, Run, Tally, Verdict, Who, keepers, outdated, runs,
+    AuditLog, Ending, Event, FOUND_EMPTY, LogError, Outdated, Run, Tally, Verdict, Who, keepers,
+    outdated, runs, since_deletion,
 };
 use ennead_executor::audit::{Recorder, Seen};
 use ennead_executor::walk::WalkReport;
@@ -173,6 +174,20 @@ impl Session {
         let recorder = self.recorder()?;
         let records = recorder.catch_up(self.pool.as_ref(), &recorder.keepers, clock::now()).await;
         Ok(runs(&records.or_exit(Exit::Internal)?))
+    }
+
+    /// Records that the cloud is empty, if this machine's log still has rollouts. Otherwise, their
+    /// specs would count as older ones of the next platform.
+    ///
+    /// # Errors
+    /// Fails in the same cases as [`Session::begin_audit`].
+    pub async fn note_empty_cloud(&self) -> Result<(), CommandError> {
+        let log = self.recorder()?.log.examine().map_err(|error| nothing_changed(&error))?;
+        if since_deletion(&runs(&log.0)).iter().all(|run| run.command != "up") {
+            return Ok(());
+        }
+        let run = self.begin_audit(FOUND_EMPTY, None).await?;
+        run.end(Tally { verdict: Verdict::Done, ..nothing_yet() }, false).await
     }
 
     /// Lets the session send secrets that are older than those on the platform.

@@ -163,7 +163,10 @@ async fn require_safe(session: &Session, round: &Round, args: &UpArgs) -> Result
     let cloud = &round.inventory.cloud;
     let is_new = cloud.servers.is_empty() && cloud.volumes.is_empty() && !args.restore;
     let intended = intended_plan(session, round, args);
-    if args.allow_older || is_new {
+    if is_new {
+        session.allow_older();
+        session.note_empty_cloud().await?;
+    } else if args.allow_older {
         session.allow_older();
     } else if !round.plan.steps.is_empty() {
         session.require_newest().await?;

@@ -99,6 +99,26 @@ fn deleting_a_platform_requires_its_name_or_yes() {
 }
 
 #[test]
+fn the_specs_of_a_removed_lab_are_not_older_ones_in_the_next() {
+    let place = Place::with_lab("again", preset("seed"), REMEMBER);
+    let up_until = |text| {
+        let mut up = place.start(&["up"]);
+        up.wait_for(text);
+        up.kill();
+    };
+    up_until("power on seed-3");
+    place.run("lab down").succeeds();
+    place.run("lab up --remember-only").succeeds();
+
+    // As on a second way through the tutorial, a later spec is one that the first lab has run.
+    let known = place.spec();
+    place.put("ennead.toml", &format!("{known}\n# Another text.\n"));
+    up_until("power on seed-3");
+    place.put("ennead.toml", &known);
+    up_until("steps, generation");
+}
+
+#[test]
 fn labs_beside_each_other_do_not_see_each_other() {
     let one = Place::with_lab("beside-a", preset("seed"), REMEMBER);
     let two = Place::with_lab("beside-b", preset("seed"), REMEMBER);
