@@ -90,8 +90,8 @@ pub fn runs(records: &[Record]) -> Vec<Run> {
     runs
 }
 
-/// The name of the run which records that `up` has found nothing of an earlier rollout. The platform
-/// was deleted without `ennead down`, for example with its lab, or it never got a server.
+/// The name of the run which records that `up` has found nothing of an earlier rollout. The
+/// platform was deleted without `ennead down`, for example with its lab, or it never got a server.
 pub const FOUND_EMPTY: &str = "found empty";
 
 /// Returns the runs since the platform was last deleted.
