@@ -23,7 +23,7 @@ pub(crate) fn control(name: &str, version: &str, fields: &[(&str, &str)], text: 
 pub(crate) fn components(artifacts: &[PathBuf]) -> anyhow::Result<Vec<Value>> {
     let mut tree = crate::cargo();
     tree.args(["tree", "--locked", "--package", "ennead", "--edges", "normal", "--prefix", "none"]);
-    let crates = output(tree.args(["--no-dedupe", "--format", "{p}\t{l}"]))?;
+    let crates = output(tree.args(["--format", "{p}\t{l}"]))?;
     let mut all: Vec<Value> = crates.lines().filter_map(parse_crate).collect();
 
     for binary in artifacts {
@@ -50,7 +50,8 @@ pub(crate) fn parts_list(version: &str, components: &[Value]) -> Value {
 
 /// Parses `name v1.2.3<TAB>licence`. Leaves out the workspace's own crates, which have a path.
 fn parse_crate(line: &str) -> Option<Value> {
-    let (package, licence) = line.split_once('\t')?;
+    // Cargo marks a crate that it has listed before.
+    let (package, licence) = line.trim_end_matches(" (*)").split_once('\t')?;
     let (name, version) = package.split_once(" v")?;
     let version = version.trim_end_matches(" (proc-macro)");
 
@@ -85,6 +86,7 @@ mod tests {
     fn crates_and_modules_are_read_and_own_ones_left_out() {
         let part = parse_crate("serde v1.0.2\tMIT/Apache-2.0").unwrap();
         assert_eq!(part["licenses"][0]["expression"], "MIT OR Apache-2.0");
+        assert_eq!(parse_crate("serde v1.0.2\tMIT/Apache-2.0 (*)"), Some(part));
         assert!(parse_crate("ennead-host v0.1.0 (/src/crates/ennead-host)\tApache-2.0").is_none());
 
         let part = parse_module("\tdep\tgolang.org/x/net\tv0.30.0\th1:abc=").unwrap();
