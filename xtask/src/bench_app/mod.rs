@@ -157,6 +157,7 @@ fn connections() -> anyhow::Result<String> {
                    echo 'SELECT max(at) FROM visits' | pgbench -n -c 1500 -R 500 -t 10 -f -";
     let mut clients = on("rest", clients);
     clients.stdin(File::open(format!("{DIR}/login"))?);
+    println!("waiting for 1,500 database clients to log in and query, which takes over a minute");
     let (printed, pooler) = growth("rest", "ennead-pooler", || output(&mut clients))?;
     anyhow::ensure!(
         printed.contains("processed: 15000/15000"),
