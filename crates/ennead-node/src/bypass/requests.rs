@@ -5,6 +5,7 @@
 //! nothing, and would also cut replicas that are finishing their requests.
 
 use std::collections::BTreeSet;
+use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use ennead_components::haproxy::PUBLIC_SOCKET;
@@ -64,11 +65,21 @@ async fn drain(states: &States) -> Result<(), HaproxyError> {
         let command = format!("set server {server} state {}", mode.word());
         let answer = ask(PUBLIC_SOCKET.into(), &command).await?;
         tracing::info!(command, answer = answer.trim(), "told the load balancer");
-        if mode == Mode::Off {
-            let _ = close(format!("dst {address}")).await;
+        if mode == Mode::Off
+            && let Some(filter) = connections_to(&address, states)
+        {
+            let _ = close(filter).await;
         }
     }
     Ok(())
+}
+
+/// Returns the filter for connections to `IP:PORT`, if guards blame that worker. The address comes
+/// from a process that strangers talk to, and root closes whatever the filter matches.
+fn connections_to(address: &str, states: &States) -> Option<String> {
+    let address: SocketAddrV4 = address.parse().ok()?;
+    let (_, state) = states.iter().find(|(worker, _)| worker.address == *address.ip())?;
+    (*state == State::Blamed).then(|| format!("dst {address}"))
 }
 
 async fn close(filter: String) -> Option<String> {
@@ -145,7 +156,23 @@ fn changes(servers: &str, state_of: impl Fn(&str) -> State) -> Vec<Change> {
 
 #[cfg(test)]
 mod tests {
+    use ennead_components::bypass::Worker;
+
     use super::*;
+
+    #[test]
+    fn haproxy_can_have_only_connections_to_a_blamed_worker_closed() {
+        let worker = |name: &str, last| {
+            let address = [10, 0, 0, last].into();
+            Worker { name: name.parse().unwrap(), address, is_far: false, pods: None }
+        };
+        let states = vec![(worker("n1", 1), State::Blamed), (worker("n2", 2), State::Well)];
+
+        assert_eq!(connections_to("10.0.0.1:30001", &states).unwrap(), "dst 10.0.0.1:30001");
+        for address in ["10.0.0.2:30001", "10.0.0.9:2379", "10.0.0.1/0:5432", "10.0.0.1:*"] {
+            assert_eq!(connections_to(address, &states), None, "{address}");
+        }
+    }
 
     #[test]
     fn a_bad_worker_is_avoided_only_while_a_better_one_serves() {
