@@ -1,9 +1,17 @@
-//! Tests what `./quickstart` and `./test` say on a machine where they cannot run.
+//! Tests `./quickstart` and `./test` from outside, as far as that needs no build.
 #![expect(clippy::disallowed_methods, reason = "a test that runs the scripts from outside")]
 
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::Command;
+
+#[test]
+fn the_readme_offers_both_commands_before_anything_else() {
+    let first_section = include_str!("../../README.md").split("\n## ").nth(1).unwrap();
+    for command in ["./quickstart", "./test"] {
+        assert!(first_section.contains(&format!("```sh\n{command}\n```")), "no {command}");
+    }
+}
 
 #[test]
 fn a_mac_gets_advice_before_anything_that_only_linux_has() {
