@@ -51,8 +51,10 @@ pub(super) fn checks() -> Checks {
     checks.after(&deployed, "a layer that the registry has is not sent again", push_again);
 
     checks.run("queries outrank housekeeping, and heartbeats outrank queries", |lab| {
+        // PostgreSQL archives its WAL with `nice pgbackrest`, at any moment.
         let print_nice = "for unit in etcd patroni pgbouncer haproxy haproxy-public prometheus-node-exporter; do \
-                    ps -e -o unit:60=,ni= | awk -v unit=$unit.service '$1 == unit { print $2 }' | sort -u; done";
+                    ps -e -o unit:60=,ni=,comm= | grep -vE ' (nice|pgbackrest)( |$)' \
+                    | awk -v unit=$unit.service '$1 == unit { print $2 }' | sort -u; done";
         let values = lab.on_ok("core-1", print_nice);
         assert_eq!(values.split_whitespace().collect::<Vec<_>>(), ["-20", "-10", "-10", "-10", "-5", "0"]);
     });
