@@ -49,11 +49,17 @@ mod tests {
         git config filter.evil.clean "touch $0/ran; cat"; touch -d yesterday text
         for folder in app .; do git -C $folder status > /dev/null; rm ran; done; touch text"#;
 
+    async fn make_hostile(dir: &Utf8Path) {
+        let host = LocalHost::new("test");
+        let has_git = host.run_ok(&Command::new("git").arg("--version")).await.is_ok();
+        assert!(has_git, "NOT RUN: the package git is missing");
+        host.run_ok(&Command::new("sh").args(["-c", HOSTILE, dir.as_str()])).await.unwrap();
+    }
+
     #[tokio::test]
     async fn a_repository_runs_no_program() {
         let dir = PrivateDirectory::create().unwrap();
-        let make = Command::new("sh").args(["-c", HOSTILE, dir.path().as_str()]);
-        LocalHost::new("test").run_ok(&make).await.unwrap();
+        make_hostile(dir.path()).await;
 
         ask_git(&dir.path().join("app")).await;
         let origin = ask_git(dir.path()).await.unwrap();
@@ -68,7 +74,7 @@ mod tests {
     async fn a_repository_starts_no_filter_of_the_operator() {
         let [dir, scratch] = [(); 2].map(|()| PrivateDirectory::create().unwrap());
         let (dir, host) = (dir.path(), LocalHost::new("test"));
-        host.run_ok(&Command::new("sh").args(["-c", HOSTILE, dir.as_str()])).await.unwrap();
+        make_hostile(dir).await;
 
         let (settings, ignored) = (scratch.path().join("config"), scratch.path().join("ignored"));
         let filter = format!("[filter \"evil\"]\nclean = \"touch {dir}/ran; cat\"\n");

@@ -238,6 +238,10 @@ mod tests {
 
     #[tokio::test]
     async fn an_address_on_an_interface_that_is_down_does_not_count() {
+        let veth = Command::new("unshare").args(["-rn", "ip", "link", "add", "type", "veth"]);
+        let works = LocalHost::new("this machine").run_ok(&veth).await.is_ok();
+        assert!(works, "NOT RUN: ip or the right to create a network namespace is missing");
+
         let script = render(&PrivateAddress { address: Ipv4Addr::new(10, 9, 0, 1) });
         let network = "ip link add a0 type veth peer name b0 && ip address add 10.9.0.1/32 dev a0";
         let check = async |state: &str| {

@@ -43,8 +43,12 @@ impl Sshd {
         keygen(&path.join("id"));
 
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
+        // Without PAM, sshd refuses an account whose password is locked, as root's is where people
+        // use sudo. Only root can read this file.
+        let shadow = files::read_text("/etc/shadow".into()).ok().flatten().unwrap_or_default();
+        let pam = if shadow.lines().any(|line| line.starts_with("root:!")) { "yes" } else { "no" };
         let conf = format!(
-            "Port {port}\nListenAddress 127.0.0.1\nHostKey {path}/host\nUsePAM no\nPidFile none\n\
+            "Port {port}\nListenAddress 127.0.0.1\nHostKey {path}/host\nUsePAM {pam}\nPidFile none\n\
              AuthorizedKeysFile {path}/id.pub\nStrictModes no\nPermitRootLogin yes\n"
         );
         files::write(&path.join("conf"), conf).unwrap();

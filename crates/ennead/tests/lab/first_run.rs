@@ -1,5 +1,6 @@
 //! Tests what `drill new-project` buys and leaves behind, against a cloud that boots no servers.
 
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
@@ -11,7 +12,11 @@ const KINDS: [&str; 7] =
 
 /// Returns a project that is in use: it has a server, and a zone with a record.
 fn project(name: &str) -> Place {
-    let place = Place::with_lab(name, preset("seed"), &["--remember-only"]);
+    assert!(
+        Command::new("curl").arg("-V").output().is_ok(),
+        "NOT RUN: the package curl is missing"
+    );
+    let place = Place::with_lab(name, preset("seed"), &["--remember-only"]).without_artifacts();
     let server = json!({ "name": "old", "server_type": "cx23", "image": "debian-13" });
     request(&place, "/servers", Some(&server));
     request(&place, "/zones", Some(&json!({ "name": "example.com", "mode": "primary" })));
@@ -22,7 +27,9 @@ fn request(place: &Place, path: &str, body: Option<&Value>) -> Value {
     let (url, token) = (format!("{}{path}", place.endpoint()), place.token());
     let body = body.map(Value::to_string);
     let mut args = vec!["-s", "--noproxy", "*", "--oauth2-bearer", &token, &url];
-    args.extend(body.iter().flat_map(|body| ["--json", body]));
+    args.extend(
+        body.iter().flat_map(|body| ["--header", "Content-Type: application/json", "--data", body]),
+    );
     let answer: Value = serde_json::from_str(&command_output("curl", &args)).unwrap();
     assert!(answer["error"].is_null(), "{path}: {answer}");
     answer

@@ -5,31 +5,11 @@ use std::process::Command;
 use std::sync::Mutex;
 
 use ennead_database::{Password, Text};
-use ennead_platform::supabase::migrations::{Migration, Migrations};
 use ennead_transfer::Source;
 use ennead_transfer::supabase::{Project, Storage, import};
 use tempfile::TempDir;
 
-use super::image::{SUPABASE, run_in_image};
-
-#[test]
-fn clients_get_only_what_a_closed_project_grants() {
-    let project = Migrations::read("tests/lab".into(), "closed".into(), None).unwrap();
-    let scratch = tempfile::tempdir().unwrap();
-    let [sql, grants] = ["migrations.sql", "grants.json"].map(|name| scratch.path().join(name));
-    std::fs::write(&sql, project.all().map(Migration::adapted).collect::<String>()).unwrap();
-    std::fs::write(&grants, serde_json::to_string(&project.grants()).unwrap()).unwrap();
-
-    let files = [
-        "../ennead-platform/src/supabase/project/close.sql",
-        "../ennead-platform/src/supabase/project/has-tables.sql",
-        "../ennead-platform/src/supabase/project/reopen.sql",
-        "../ennead-platform/src/supabase/project/wider.sql",
-        sql.to_str().unwrap(),
-        grants.to_str().unwrap(),
-    ];
-    run_in_image("grants.py", &[&files[..], &SUPABASE].concat());
-}
+use crate::support::command_output;
 
 /// An instance of this machine's PostgreSQL.
 struct Instance {
@@ -40,6 +20,7 @@ struct Instance {
 
 impl Instance {
     fn start() -> Self {
+        assert!(command_output("id", &["-u"]) == "0\n", "NOT RUN: this needs root");
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let dir = tempfile::tempdir_in("/tmp").unwrap();
         let instance = Self { dir, port, password: rand::random() };

@@ -1,4 +1,6 @@
 //! Tests the image of a platform's servers. Needs root and a Debian mirror.
+//!
+//! These tests are slow, so they belong to `./test programs`, like those of `visitors.rs`.
 
 use std::path::Path;
 use std::process::Command;
@@ -7,7 +9,7 @@ use camino::Utf8PathBuf;
 use ennead_components::{components_of, postgres};
 use ennead_database::superuser::Request;
 use ennead_model::{Catalogue, NodeAction};
-use ennead_platform::supabase::migrations::{ExtensionStep, Migrations};
+use ennead_platform::supabase::migrations::{ExtensionStep, Migration, Migrations};
 
 use crate::support::{command_output, require_a_machine_for_servers};
 
@@ -19,7 +21,7 @@ pub(super) fn image() -> Utf8PathBuf {
 }
 
 /// The files that `supabase_database.py` needs.
-pub(super) const SUPABASE: [&str; 5] = [
+const SUPABASE: [&str; 5] = [
     "../ennead-platform/src/supabase/net.sql",
     "../ennead-platform/src/supabase/realtime.sql",
     "../ennead-platform/src/supabase/vault.sql",
@@ -218,11 +220,33 @@ fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
 }
 
 #[test]
+fn clients_get_only_what_a_closed_project_grants() {
+    let project = Migrations::read("tests/lab".into(), "closed".into(), None).unwrap();
+    let scratch = tempfile::tempdir().unwrap();
+    let [sql, grants] = ["migrations.sql", "grants.json"].map(|name| scratch.path().join(name));
+    std::fs::write(&sql, project.all().map(Migration::adapted).collect::<String>()).unwrap();
+    std::fs::write(&grants, serde_json::to_string(&project.grants()).unwrap()).unwrap();
+
+    let files = [
+        "../ennead-platform/src/supabase/project/close.sql",
+        "../ennead-platform/src/supabase/project/has-tables.sql",
+        "../ennead-platform/src/supabase/project/reopen.sql",
+        "../ennead-platform/src/supabase/project/wider.sql",
+        sql.to_str().unwrap(),
+        grants.to_str().unwrap(),
+    ];
+    run_in_image("grants.py", &[&files[..], &SUPABASE].concat());
+}
+
+#[test]
 fn realtime_serves_the_official_client_and_withstands_hostile_ones() {
     let scratch = tempfile::tempdir().unwrap();
     let client = format!("{}/supabase-js", scratch.path().display());
     command_output("cp", &["-r", "tests/supabase", &client]);
-    let installed = Command::new("npm").args(["ci", "--silent"]).current_dir(&client).status();
+    let installed = Command::new("npm")
+        .args(["ci", "--silent", "--ignore-scripts"])
+        .current_dir(&client)
+        .status();
     assert!(installed.is_ok_and(|it| it.success()), "NOT RUN: npm cannot install supabase-js");
 
     run_in_image("realtime.py", &[&[client.as_str()][..], &SUPABASE].concat());

@@ -24,7 +24,7 @@ fn limits_and_pace_are_kept() {
 #[test]
 fn a_live_check_finds_what_would_stop_up_and_buys_nothing() {
     let options = ["--remember-only", "--limits", "new-account"];
-    let place = Place::with_lab("live", preset("default"), &options);
+    let place = Place::with_lab("live", preset("default"), &options).without_artifacts();
     let codes = |exit: Exit| {
         let findings = place.run("check --live --json").expect_code(exit as i32).json();
         let findings = findings.as_array().unwrap().iter();

@@ -23,6 +23,8 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::LazyLock;
 use std::time::Instant;
 
+use ennead_components::artifact::{KUBE, LOGS};
+use ennead_hcloud::lab::CALLERS_ARTIFACTS;
 use ennead_lab::doctor::{self, DoctorCheck};
 use serde_json::Value;
 
@@ -31,6 +33,9 @@ pub(crate) use running::Running;
 
 /// The file in which a kept place stores the name of its lab.
 const LAB_NAME: &str = "lab-name";
+
+/// The directory that stands in for the machine's artifacts, if it exists.
+const NO_ARTIFACTS: &str = "no-artifacts";
 
 /// A directory with its own spec, secrets and lab. Removed at the end, even after a failure.
 pub(crate) struct Place {
@@ -159,6 +164,14 @@ impl Place {
         let mut remover = self.program("sh", &["-c", script, env!("CARGO_BIN_EXE_ennead")]);
         remover.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).process_group(0);
         self.remover = Some(remover.spawn().unwrap());
+    }
+
+    /// Spares a test whose servers never boot the build of Kubernetes and of the log store.
+    pub(crate) fn without_artifacts(self) -> Self {
+        for artifact in [KUBE, LOGS] {
+            std::fs::create_dir_all(self.dir.join(NO_ARTIFACTS).join(artifact.id)).unwrap();
+        }
+        self
     }
 
     /// Leaves the directory and its lab behind, with a script `ennead` that runs the binary there.
@@ -291,6 +304,11 @@ impl Place {
             .args(arguments)
             .stdin(Stdio::null());
 
+        // For the lab's own commands, this variable would also mean that sudo has started them.
+        if self.dir.join(NO_ARTIFACTS).exists() && !arguments.starts_with(&["lab"]) {
+            command.env(CALLERS_ARTIFACTS, self.dir.join(NO_ARTIFACTS));
+        }
+
         // Only this drill's simulated users follow DNS, so other tests need not wait for resolvers.
         if !arguments.starts_with(&["drill", "update-under-load"]) {
             command.env("ENNEAD_LAB_NO_RESOLVERS", "1");
@@ -359,6 +377,10 @@ pub(crate) fn require_a_machine_for_servers() {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(doctor::missing(on_disk().path().try_into().unwrap(), true))
     });
+    // Then `./test` has built neither the servers' image nor the artifacts.
+    let reason = std::env::var("ENNEAD_NO_LAB").unwrap_or_default();
+    assert!(reason.is_empty(), "NOT RUN: the lab cannot run here: {reason}");
+
     if let Some(check) = &*MISSING {
         panic!("NOT RUN: the lab needs {} ({}): {}", check.name, check.seen, check.fix);
     }

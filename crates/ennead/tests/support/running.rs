@@ -114,6 +114,8 @@ fn is_alive(process: i32) -> bool {
 }
 
 fn signal(which: &str, process: u32) {
-    let sent = Command::new("kill").args([which, &process.to_string()]).status().unwrap();
+    // The shell's own, because a small system may have no other.
+    let sent =
+        Command::new("sh").args(["-c", &format!("kill {which} {process}")]).status().unwrap();
     assert!(sent.success(), "kill {which} {process}");
 }

@@ -132,9 +132,9 @@ async fn nft_understands_the_rules() {
     ennead_host::files::write(&path, file_of(&crate::Options::default(), RULES_PATH)).unwrap();
 
     let can_check = run("sh", &["-c", "command -v nft unshare && unshare -n true"]).await.0;
-    if can_check {
-        // Checked in its own network namespace, so that this machine does not change.
-        let (ok, output) = run("unshare", &["-n", "nft", "-c", "-f", path.as_str()]).await;
-        assert!(ok, "{output}");
-    }
+    assert!(can_check, "NOT RUN: nft or the right to create a network namespace is missing");
+
+    // Checked in its own network namespace, so that this machine does not change.
+    let (ok, output) = run("unshare", &["-n", "nft", "-c", "-f", path.as_str()]).await;
+    assert!(ok, "{output}");
 }
