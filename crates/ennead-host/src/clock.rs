@@ -2,9 +2,10 @@
 
 use std::future::Future;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jiff::Timestamp;
+use tokio::time::Instant;
 
 use crate::load::CpuTicks;
 
@@ -40,12 +41,12 @@ pub fn now() -> Timestamp {
     Timestamp::now()
 }
 
-/// Measures elapsed time. Changes of the system clock do not affect it.
+/// Measures elapsed time. Changes of the system clock do not affect it. It follows Tokio's clock,
+/// which tests can pause.
 #[derive(Debug, Clone, Copy)]
 pub struct Stopwatch(Instant);
 
 impl Stopwatch {
-    #[expect(clippy::disallowed_methods, reason = "only this module uses the clock")]
     pub fn start() -> Self {
         Self(Instant::now())
     }

@@ -33,8 +33,6 @@ const CERTIFICATE_KEYS: &str = "/ennead/entry/certificates/";
 /// Pause after a failed order. Let's Encrypt refuses more orders after five failures per name and
 /// hour.
 const REORDER_AFTER: Duration = Duration::from_mins(15);
-/// Pause after a failure before the certificate was requested from the CA.
-const RETRY_AFTER: Duration = Duration::from_mins(1);
 /// Timeout for an order: two minutes each for the cloud and DNS, and four for the CA.
 const ORDER_MAX: Duration = Duration::from_mins(9);
 /// A certificate is renewed when this fraction of its lifetime is left.
@@ -160,7 +158,7 @@ impl Certificates {
     }
 
     async fn order(&self, config: &Config, acme: &Acme, name: &str) -> Result<Stored, Failure> {
-        let early_failure = |why| Failure::new(RETRY_AFTER, why);
+        let early_failure = |why| Failure::new(Duration::from_secs(acme.pace.retry_s), why);
         let client = dns_client(config).map_err(early_failure)?;
         let zones = client.zones("").await.map_err(|error| early_failure(chain(&error)))?;
         let account = account::open(&self.etcd, acme).await;

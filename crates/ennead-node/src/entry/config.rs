@@ -94,6 +94,25 @@ pub(super) struct Acme {
     pub(super) dir: Utf8PathBuf,
     /// HAProxy's runtime socket.
     pub(super) socket: Utf8PathBuf,
+    /// Only tests change these.
+    #[serde(default)]
+    pub(super) pace: Pace,
+}
+
+/// How often certificates are looked after, in seconds.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(super) struct Pace {
+    /// Interval between checks for new certificates.
+    pub(super) check_s: u64,
+    /// Pause after a failure before the certificate was requested from the CA.
+    pub(super) retry_s: u64,
+}
+
+impl Default for Pace {
+    fn default() -> Self {
+        Self { check_s: 10, retry_s: 60 }
+    }
 }
 
 /// A floating IP.

@@ -61,8 +61,6 @@ use watch::Watch;
 
 /// Interval between checks of the sites, and between renewals of the leadership.
 const LEAD_EVERY: Duration = Duration::from_secs(5);
-/// Interval between checks for new certificates.
-const CERTIFICATE_EVERY: Duration = Duration::from_secs(10);
 /// Timeout for a check of the sites and DNS records.
 const LEAD_MAX: Duration = Duration::from_mins(1);
 /// Timeout for a check of the certificates, including an order.
@@ -212,6 +210,6 @@ async fn keep_certificate(config: &Config, etcd: Arc<Etcd>, leads: &AtomicBool, 
             status.life_left = certificates.life_left();
             status.failed_orders = certificates.failed_orders();
         });
-        pause_for(CERTIFICATE_EVERY).await;
+        pause_for(Duration::from_secs(acme.pace.check_s)).await;
     }
 }

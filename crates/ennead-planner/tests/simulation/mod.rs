@@ -111,8 +111,8 @@ fn assert_well_formed(plan: &Plan) {
     }
 }
 
-/// Runs a future on this thread.
+/// Runs a future on this thread. Whenever it only waits, the clock jumps ahead.
 pub(crate) fn run<T>(future: impl Future<Output = T>) -> T {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
-    runtime.expect("a runtime").block_on(future)
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.enable_time().start_paused(true).build().expect("a runtime").block_on(future)
 }

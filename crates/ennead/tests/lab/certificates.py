@@ -42,6 +42,7 @@ directory = "https://127.0.0.1:14000/dir"
 contact = "ops@example.com"
 folder = "/etc/haproxy/certificates"
 socket = "/run/haproxy-public/admin.sock"
+pace = { check_s = 1, retry_s = 6 }
 """
 NAMES = ["www.example.org", "shop.example.com", "moved.example.com", "*.example.org", "example.org", "*.example.com",
     "proxied.example.org", "new.example.org"]
