@@ -87,7 +87,9 @@ fn docs() -> anyhow::Result<()> {
 /// Returns `cargo` without the environment variables that describe this package. Build scripts of
 /// dependencies would see them as a change, and most of the workspace would be compiled again.
 fn cargo() -> Command {
-    let mut cargo = Command::new("cargo");
+    // `./test` keeps sudo open, and build scripts must not use it.
+    let mut cargo = Command::new("setpriv");
+    cargo.args(["--no-new-privs", "cargo"]);
     let names = std::env::vars_os().map(|(name, _)| name);
     let of_package = |name: &std::ffi::OsString| {
         let name = name.to_string_lossy();
@@ -98,6 +100,11 @@ fn cargo() -> Command {
         cargo.env_remove(name);
     }
     cargo
+}
+
+/// Returns a `git` that lists and searches the project's files, also in a copy without `.git`.
+fn git() -> Command {
+    Command::new("scripts/git")
 }
 
 fn run(mut command: impl std::borrow::BorrowMut<Command>) -> anyhow::Result<()> {

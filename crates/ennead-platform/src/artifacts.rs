@@ -96,8 +96,12 @@ async fn make(artifact: &Artifact, path: &Utf8Path) -> Result<(), CommandError> 
 
     // Services on nodes must be able to run the result, whatever the operator's mask is.
     let script = r#"umask 022; cd "$1"; sh ./make "$2" "$3"; cd /; rm -r -- "$1""#;
+    // sudo may still remember the operator's password, and a compiler has no use for it.
+    let without_sudo =
+        if cfg!(target_os = "linux") { &["setpriv", "--no-new-privs"][..] } else { &[] };
     // With `nice`, so that other processes on this machine take precedence.
     let make = Command::new("nice")
+        .args(without_sudo.iter().copied())
         .args(["sh", "-ec", script, "sh", &sources, &out, artifact.version()])
         // The compiler writes gigabytes there, and /tmp may be in memory.
         .env("GOTMPDIR", &sources)

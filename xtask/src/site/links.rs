@@ -56,7 +56,7 @@ pub(super) fn broken_in_pages(
 pub(super) fn broken_in_code(site: &Path) -> anyhow::Result<Vec<String>> {
     let pattern = r"\bdocs/[a-z/-]+\.md(#[a-z0-9-]+)?";
     let paths = ["crates/*.rs", "examples", "apps", ":!apps/crm"];
-    let mentions = output(super::git().args(["grep", "-oE", pattern, "--"]).args(paths))?;
+    let mentions = output(crate::git().args(["grep", "-oE", pattern, "--"]).args(paths))?;
 
     let is_broken = |line: &&str| {
         let link = line.rsplit(':').next().unwrap_or_default();

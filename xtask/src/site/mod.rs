@@ -13,7 +13,7 @@ use std::process::Command;
 
 use anyhow::Context as _;
 
-use crate::{output, run};
+use crate::{git, output, run};
 
 const MDBOOK: [&str; 2] = ["mdbook", "0.5.2"];
 /// The page whose headings and links become the sidebar.
@@ -128,12 +128,4 @@ fn summary(source: &Path, pages: &BTreeSet<PathBuf>) -> anyhow::Result<String> {
 
 fn is_page(path: &Path) -> bool {
     path.extension().is_some_and(|extension| extension == "md")
-}
-
-/// Returns a `git` command that trusts the checkout. The tests run as root, and the checkout may
-/// belong to another user.
-fn git() -> Command {
-    let mut git = Command::new("git");
-    git.args(["-c", "safe.directory=*"]);
-    git
 }

@@ -26,7 +26,10 @@ pub(super) fn binary() -> String {
         let mut build = as_user("sh");
         build.current_dir(in_repository(".")).args(["-ec", BUILD, "sh", commit]);
         let built = build.arg(scratch.path()).status().unwrap();
-        assert!(built.success(), "cannot build {commit}; a shallow clone lacks that commit");
+        assert!(
+            built.success(),
+            "cannot build {commit}; that needs a clone with all of its history"
+        );
 
         // The binary gets its name only when it is whole, and root's.
         let copy = scratch.path().join("ennead");
