@@ -38,7 +38,11 @@ pub mod elasticsearch;
 #[cfg(target_os = "linux")]
 pub mod entry;
 #[cfg(target_os = "linux")]
+mod etcd;
+#[cfg(target_os = "linux")]
 pub mod guard;
+#[cfg(target_os = "linux")]
+mod haproxy;
 pub mod migration;
 #[cfg(target_os = "linux")]
 pub mod observe;
@@ -55,12 +59,16 @@ mod reach;
 mod record;
 #[cfg(target_os = "linux")]
 pub mod scripts;
+#[cfg(all(test, target_os = "linux"))]
+mod simulation;
 #[cfg(target_os = "linux")]
 pub mod state;
 #[cfg(target_os = "linux")]
 pub mod tunnel;
 #[cfg(target_os = "linux")]
 pub mod volumes;
+#[cfg(target_os = "linux")]
+mod world;
 
 #[cfg(target_os = "linux")]
 pub use apply::{apply, confirm};

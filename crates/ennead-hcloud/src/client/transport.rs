@@ -1,20 +1,17 @@
 //! Sends requests, and retries them where that is safe.
-//!
-//! The token is in a header marked as sensitive, so it does not appear in errors, logs or `Debug`
-//! output.
 
 use std::fmt;
 use std::sync::Arc;
 
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_host::with_causes;
-use reqwest::header::{AUTHORIZATION, HeaderMap, HeaderValue};
-use reqwest::{Method, Url, redirect};
-use secrecy::{ExposeSecret, SecretString};
+use reqwest::Method;
+use reqwest::header::HeaderMap;
+use secrecy::SecretString;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use super::http::{Connection, Http, NoResponse, Response};
 use super::pace::Budget;
 use super::refusal::refusal;
 use super::retry::RetryPolicy;
@@ -28,7 +25,7 @@ pub struct Client {
 }
 
 struct Shared {
-    http: reqwest::Client,
+    connection: Box<dyn Connection>,
     endpoint: String,
     policy: RetryPolicy,
     budget: Budget,
@@ -50,11 +47,12 @@ pub(super) enum Resend {
 }
 
 /// A request to be sent.
-pub(super) struct Request {
-    pub(super) method: Method,
-    pub(super) path: String,
-    pub(super) query: Vec<(&'static str, String)>,
-    pub(super) body: Option<Value>,
+pub struct Request {
+    pub method: Method,
+    /// What follows the endpoint, such as `/servers/7`.
+    pub path: String,
+    pub query: Vec<(&'static str, String)>,
+    pub body: Option<Value>,
     pub(super) resend: Resend,
 }
 
@@ -163,31 +161,18 @@ impl Client {
         token: &SecretString,
         policy: RetryPolicy,
     ) -> Result<Self, CloudError> {
-        let endpoint = endpoint.trim_end_matches('/').to_owned();
-        let setup = |why: String| CloudError::Setup { endpoint: endpoint.clone(), why };
-        let url = Url::parse(&endpoint).map_err(|error| setup(error.to_string()))?;
-        let is_lab = is_loopback(&url) || is_in_test_range(&url);
+        let endpoint = endpoint.trim_end_matches('/');
+        Ok(Self::over(Http::new(endpoint, token, &policy)?, endpoint, policy))
+    }
 
-        let mut builder = reqwest::Client::builder()
-            .user_agent(concat!("ennead/", env!("CARGO_PKG_VERSION")))
-            .connect_timeout(policy.connect_max)
-            .timeout(policy.answer_max)
-            .redirect(redirect::Policy::none())
-            .default_headers(authorization(token).map_err(setup)?);
-        builder = match url.scheme() {
-            // Plain HTTP needs no certificates, so do not load the system's.
-            "http" if is_lab => builder.tls_certs_only([]),
-            "http" => return Err(setup("plain http is for a lab only; use https".to_owned())),
-            "https" => builder,
-            other => return Err(setup(format!("{other} is neither http nor https"))),
-        };
-        if is_lab {
-            builder = builder.no_proxy();
-        }
-
-        install_tls_provider();
-        let http = builder.build().map_err(|error| setup(with_causes(&error)))?;
-        Ok(Self { shared: Arc::new(Shared { http, endpoint, policy, budget: Budget::new() }) })
+    /// Creates a client that uses this connection. `endpoint` only names it in errors.
+    pub fn over(
+        connection: impl Connection + 'static,
+        endpoint: &str,
+        policy: RetryPolicy,
+    ) -> Self {
+        let (connection, endpoint) = (Box::new(connection), endpoint.to_owned());
+        Self { shared: Arc::new(Shared { connection, endpoint, policy, budget: Budget::new() }) }
     }
 
     /// Returns the API's address.
@@ -245,31 +230,23 @@ impl Client {
 
     async fn send_once(&self, request: &Request, call: &Call) -> Result<Answer, CloudError> {
         let watch = Stopwatch::start();
-        let url = format!("{}{}", self.shared.endpoint, request.path);
-        let mut builder = self.shared.http.request(request.method.clone(), url);
-        if !request.query.is_empty() {
-            builder = builder.query(&request.query);
-        }
-        if let Some(body) = &request.body {
-            builder = builder.json(body);
-        } else if request.method == Method::POST {
-            // Some servers refuse a POST without a length. Hetzner's own client sends it too.
-            builder = builder.header(reqwest::header::CONTENT_LENGTH, 0);
-        }
-
         let mut at = call.clone();
-        let response = builder.send().await.map_err(|error| self.unreachable(&at, error))?;
-        self.budget().learn(response.headers());
-        at.correlation = correlation(response.headers());
+        let Response { status, headers, body } =
+            match self.shared.connection.exchange(request).await {
+                Ok(response) => response,
+                Err(NoResponse { why, sent }) => {
+                    let endpoint = self.shared.endpoint.clone();
+                    return Err(CloudError::Unreachable { at: Box::new(at), endpoint, why, sent });
+                }
+            };
 
-        let status = response.status();
-        let headers = response.headers().clone();
-        let body = response.bytes().await.map_err(|error| self.unreachable(&at, error))?;
+        self.budget().learn(&headers);
+        at.correlation = correlation(&headers);
         let took_ms = watch.elapsed().as_millis();
-        tracing::trace!(method = at.method, path = at.path, status = status.as_u16(), took_ms);
+        tracing::trace!(method = at.method, path = at.path, status, took_ms);
 
-        if !status.is_success() {
-            return Err(refusal(at, status.as_u16(), &headers, &body));
+        if !(200..300).contains(&status) {
+            return Err(refusal(at, status, &headers, &body));
         }
         if body.is_empty() {
             return Ok(Answer { at, body: Value::Null });
@@ -281,48 +258,6 @@ impl Client {
             }
         }
     }
-
-    fn unreachable(&self, at: &Call, error: reqwest::Error) -> CloudError {
-        let sent = !error.is_connect();
-        let why = if error.is_timeout() && sent {
-            format!("no answer within {} s", self.policy().answer_max.as_secs())
-        } else {
-            with_causes(&error.without_url())
-        };
-        let endpoint = self.shared.endpoint.clone();
-        CloudError::Unreachable { at: Box::new(at.clone()), endpoint, why, sent }
-    }
-}
-
-/// Installs the TLS provider. reqwest is built without one, so that the whole binary uses the same
-/// provider.
-fn install_tls_provider() {
-    if rustls::crypto::CryptoProvider::get_default().is_none()
-        && rustls::crypto::ring::default_provider().install_default().is_err()
-    {
-        tracing::trace!("another thread installed the TLS provider first");
-    }
-}
-
-fn authorization(token: &SecretString) -> Result<HeaderMap, String> {
-    let bearer = format!("Bearer {}", token.expose_secret());
-    let mut value = HeaderValue::from_str(&bearer)
-        .map_err(|_| "the API token has characters that a header cannot have".to_owned())?;
-    value.set_sensitive(true);
-    Ok(HeaderMap::from_iter([(AUTHORIZATION, value)]))
-}
-
-fn is_loopback(url: &Url) -> bool {
-    let host = url.host_str().unwrap_or_default();
-    let address = host.trim_start_matches('[').trim_end_matches(']').parse::<std::net::IpAddr>();
-    host == "localhost" || address.is_ok_and(|address| address.is_loopback())
-}
-
-/// Returns whether the host is in 198.18.0.0/15, which is reserved for network tests and not routed
-/// on the internet. The lab's simulated internet uses it. Source: RFC 2544, appendix C.2.2.
-fn is_in_test_range(url: &Url) -> bool {
-    let address = url.host_str().unwrap_or_default().parse::<std::net::Ipv4Addr>();
-    address.is_ok_and(|address| matches!(address.octets(), [198, 18 | 19, _, _]))
 }
 
 fn correlation(headers: &HeaderMap) -> Option<String> {

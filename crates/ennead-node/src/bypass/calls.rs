@@ -15,6 +15,7 @@ use tokio::sync::watch::{self, Receiver, Sender};
 
 use super::rules::{self, Services};
 use super::{CLOSE, State, States, are_well, execute, wait_for_change};
+use crate::world::World;
 
 /// Where containerd keeps the pods' network namespaces.
 const NAMESPACES: &str = "/run/netns";
@@ -26,10 +27,10 @@ const SELDOM: Duration = Duration::from_secs(10);
 const FILTERS_MAX: usize = 100;
 
 /// Never returns.
-pub(super) async fn steer(login: &[Utf8PathBuf; 2], states: Receiver<States>) {
+pub(super) async fn steer(world: &dyn World, login: &[Utf8PathBuf; 2], states: Receiver<States>) {
     // Two loops, so that no call hangs while Kubernetes does.
     let (sender, services) = watch::channel(Services::new());
-    tokio::join!(follow(login, states.clone(), &sender), enforce(states, services));
+    tokio::join!(follow(login, states.clone(), &sender), enforce(world, states, services));
 }
 
 /// Reads the services while a worker is not well.
@@ -60,7 +61,11 @@ async fn list(login: &[Utf8PathBuf; 2]) -> Result<Services, ApiError> {
     Ok(rules::services(&services, &slices))
 }
 
-async fn enforce(mut changes: Receiver<States>, mut services: Receiver<Services>) {
+async fn enforce(
+    world: &dyn World,
+    mut changes: Receiver<States>,
+    mut services: Receiver<Services>,
+) {
     let mut applied = None;
     loop {
         let states = changes.borrow_and_update().clone();
@@ -70,7 +75,9 @@ async fn enforce(mut changes: Receiver<States>, mut services: Receiver<Services>
             applied = None;
             let load =
                 Command::new("nft").args(["-f", "-"]).stdin(rules::script(&detours, &states));
-            if execute(load).await.is_some() && close(&states, &detours).await.is_some() {
+            if execute(world, load).await.is_some()
+                && close(world, &states, &detours).await.is_some()
+            {
                 applied = wanted;
             }
         }
@@ -83,12 +90,12 @@ async fn enforce(mut changes: Receiver<States>, mut services: Receiver<Services>
 }
 
 /// Closes the connections of this node's pods that may never end; `None` if that fails.
-async fn close(states: &States, detours: &Services) -> Option<()> {
+async fn close(world: &dyn World, states: &States, detours: &Services) -> Option<()> {
     if states.iter().all(|(_, state)| *state < State::Blamed) {
         return Some(());
     }
 
-    let tracked = execute(Command::new("conntrack").args(["-L", "-p", "tcp"])).await?;
+    let tracked = execute(world, Command::new("conntrack").args(["-L", "-p", "tcp"])).await?;
     let filters: Vec<_> =
         tracked.lines().filter_map(|it| rules::hanging(it, states, detours)).collect();
     for chunk in filters.chunks(FILTERS_MAX) {
@@ -96,7 +103,7 @@ async fn close(states: &States, detours: &Services) -> Option<()> {
         for name in names.ok()? {
             let enter = Command::new("nsenter").arg(format!("--net={NAMESPACES}/{name}"));
             // The pod may have just ended.
-            let _ = execute(enter.args(CLOSE).arg(chunk.join(" or "))).await;
+            let _ = execute(world, enter.args(CLOSE).arg(chunk.join(" or "))).await;
         }
     }
     Some(())

@@ -12,12 +12,13 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_components::bypass::{Settings, Worker};
+use ennead_host::Command;
 use ennead_host::clock::pause_for;
-use ennead_host::{Command, Host as _, LocalHost};
 use tokio::sync::watch;
 
 use crate::disks::read_json;
 use crate::problem::chain;
+use crate::world::{RealWorld, World};
 use ping::{Pinger, State};
 
 const COMMAND_MAX: Duration = Duration::from_secs(5);
@@ -31,26 +32,30 @@ pub async fn run(path: &str) -> std::io::Result<()> {
     let settings = read_json::<Settings>(path).map_err(|it| std::io::Error::other(it.error))?;
     let missing = || std::io::Error::other(format!("{path} is missing: run `ennead up`"));
     let settings = settings.ok_or_else(missing)?;
+    run_in(&RealWorld, &settings).await;
+    Ok(())
+}
 
+/// Never returns.
+pub(crate) async fn run_in(world: &dyn World, settings: &Settings) {
     let states: States = settings.workers.iter().map(|it| (it.clone(), State::Well)).collect();
     let (sender, states) = watch::channel(states);
     let steer = async {
         match &settings.login {
-            Some(login) => Box::pin(calls::steer(login, states)).await,
-            None => Box::pin(requests::steer(states)).await,
+            Some(login) => Box::pin(calls::steer(world, login, states)).await,
+            None => Box::pin(requests::steer(world, states)).await,
         }
     };
-    tokio::join!(judge(&settings, &sender), steer);
-    Ok(())
+    tokio::join!(judge(world, settings, &sender), steer);
 }
 
-async fn judge(settings: &Settings, sender: &watch::Sender<States>) {
+async fn judge(world: &dyn World, settings: &Settings, sender: &watch::Sender<States>) {
     let mut pingers: Vec<_> = settings.workers.iter().map(|_| Pinger::default()).collect();
     let mut bad = BTreeSet::new();
 
     for round in (0..ping::PER_SECOND).cycle() {
         if round == 0 {
-            bad = crate::guard::bad_networks();
+            bad = crate::guard::bad_networks(world);
         }
 
         sender.send_if_modified(|states| {
@@ -58,7 +63,7 @@ async fn judge(settings: &Settings, sender: &watch::Sender<States>) {
             for ((worker, old), pinger) in states.iter_mut().zip(&mut pingers) {
                 let by_guards =
                     if bad.contains(&worker.name) { State::Blamed } else { State::Well };
-                let state = pinger.round(settings.address, worker.address).max(by_guards);
+                let state = pinger.round(world, settings.address, worker.address).max(by_guards);
                 if state != *old {
                     tracing::info!(worker = %worker.name, ?state, "its network has changed");
                     (*old, has_changed) = (state, true);
@@ -81,14 +86,15 @@ fn silent(states: &States) -> impl Iterator<Item = &Worker> {
 /// Waits until the value changes, but no longer than `limit`.
 async fn wait_for_change<T>(value: &mut watch::Receiver<T>, limit: Duration) {
     tokio::select! {
+        biased;
         Ok(()) = value.changed() => {}
         () = pause_for(limit) => {}
     }
 }
 
 /// Returns a command's output, or logs why it has failed.
-async fn execute(command: Command) -> Option<String> {
-    let result = LocalHost::new("this node").run_ok(&command.deadline(COMMAND_MAX)).await;
+async fn execute(world: &dyn World, command: Command) -> Option<String> {
+    let result = world.run(&command.deadline(COMMAND_MAX)).await;
     let output = result.inspect_err(|error| tracing::warn!("{}", chain(error))).ok()?;
     Some(output.stdout_text())
 }

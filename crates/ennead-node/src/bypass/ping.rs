@@ -4,10 +4,9 @@
 //! makes no worker look silent.
 
 use std::collections::VecDeque;
-use std::io;
-use std::net::{Ipv4Addr, SocketAddrV4, UdpSocket};
+use std::net::Ipv4Addr;
 
-use rustix::net::{AddressFamily, SocketFlags, SocketType, bind, ipproto, socket_with};
+use crate::world::{Ping, World};
 
 pub(super) const PER_SECOND: u32 = 8;
 /// A worker is silent after this many rounds without an answer: 1.5 s.
@@ -31,21 +30,20 @@ pub(super) enum State {
 
 #[derive(Default)]
 pub(super) struct Pinger {
-    /// A raw socket: the standard library has no type for those.
-    socket: Option<UdpSocket>,
+    ping: Option<Ping>,
     /// The number of answers in each round, newest first.
     answers: VecDeque<usize>,
 }
 
 impl Pinger {
     /// Collects the answers, and sends the next request.
-    pub(super) fn round(&mut self, own: Ipv4Addr, worker: Ipv4Addr) -> State {
+    pub(super) fn round(&mut self, world: &dyn World, own: Ipv4Addr, worker: Ipv4Addr) -> State {
         // After a boot, the address or the route may be missing.
-        if self.socket.is_none() {
-            let opened = open(own, worker);
-            self.socket = opened.inspect_err(|error| tracing::debug!(%worker, %error)).ok();
+        if self.ping.is_none() {
+            let opened = world.ping(own, worker);
+            self.ping = opened.inspect_err(|error| tracing::debug!(%worker, %error)).ok();
         }
-        let answers = self.socket.as_ref().map_or(0, exchange);
+        let answers = self.ping.as_mut().map_or(0, |ping| ping());
         self.note(answers)
     }
 
@@ -64,36 +62,6 @@ impl Pinger {
             State::Well
         }
     }
-}
-
-/// The socket is connected, so that strangers' packets cannot fill its buffer.
-fn open(own: Ipv4Addr, worker: Ipv4Addr) -> io::Result<UdpSocket> {
-    let flags = SocketFlags::NONBLOCK | SocketFlags::CLOEXEC;
-    let socket = socket_with(AddressFamily::INET, SocketType::RAW, flags, Some(ipproto::ICMP))?;
-    bind(&socket, &SocketAddrV4::new(own, 0))?;
-
-    let socket = UdpSocket::from(socket);
-    socket.connect((worker, 0))?;
-    Ok(socket)
-}
-
-/// Returns how many answers have arrived, and sends a request. Source: RFC 792.
-fn exchange(socket: &UdpSocket) -> usize {
-    // The sequence number is the complement of the identifier, so the checksum is constant.
-    let [_, _, high, low] = std::process::id().to_be_bytes();
-    let request = [8, 0, 0xf7, 0xff, high, low, !high, !low];
-
-    // An answer has the type 0, after 20 bytes of IP's header.
-    let mut packet = [0_u8; 28];
-    let is_answer = |_| {
-        socket.recv(&mut packet).ok()?;
-        Some(packet[20] == 0 && packet[24..] == request[4..])
-    };
-    let answers = (0..1000).map_while(is_answer).filter(|it| *it).count();
-
-    // A request that cannot be sent is one without an answer.
-    let _ = socket.send(&request);
-    answers
 }
 
 #[cfg(test)]
@@ -118,13 +86,5 @@ mod tests {
             }
             assert_eq!(state, expected, "{rounds}");
         }
-    }
-
-    #[tokio::test]
-    async fn the_kernel_answers_once() {
-        let socket = open(Ipv4Addr::LOCALHOST, Ipv4Addr::LOCALHOST).expect("NOT RUN: needs root");
-        assert_eq!(exchange(&socket), 0);
-        ennead_host::clock::pause_for(std::time::Duration::from_millis(200)).await;
-        assert_eq!(exchange(&socket), 1);
     }
 }

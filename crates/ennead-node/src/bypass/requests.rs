@@ -8,14 +8,14 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use ennead_components::haproxy::PUBLIC_SOCKET;
 use ennead_components::kubernetes::NODE_PORTS;
 use ennead_host::Command;
 use ennead_host::clock::Stopwatch;
 use tokio::sync::watch::Receiver;
 
 use super::{CLOSE, State, States, are_well, execute, silent, wait_for_change};
-use crate::guard::haproxy::{HaproxyError, ask};
+use crate::haproxy::{Haproxy, HaproxyError, Server};
+use crate::world::World;
 
 /// Short, because a drained worker must serve again as soon as it has the last replica.
 const INTERVAL: Duration = Duration::from_millis(250);
@@ -24,7 +24,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const PATIENCE: Duration = Duration::from_secs(10);
 
 /// Never returns.
-pub(super) async fn steer(mut changes: Receiver<States>) {
+pub(super) async fn steer(world: &dyn World, mut changes: Receiver<States>) {
     let mut closed = BTreeSet::new();
     // An earlier process may have left servers drained.
     let mut is_clean = false;
@@ -33,7 +33,7 @@ pub(super) async fn steer(mut changes: Receiver<States>) {
     loop {
         let states = changes.borrow_and_update().clone();
         if !is_clean || !are_well(&states) {
-            let drained = drain(&states).await.inspect_err(|error| tracing::debug!(%error));
+            let drained = drain(world, &states).await.inspect_err(|error| tracing::debug!(%error));
             is_clean = drained.is_ok() && are_well(&states);
         }
 
@@ -46,7 +46,7 @@ pub(super) async fn steer(mut changes: Receiver<States>) {
             silent(&states).count() == states.len() && last_answer.elapsed() < PATIENCE;
         for address in silent(&states).filter(|_| !is_patient).map(|worker| worker.address) {
             let filter = format!("dst {address} and dport >= :{first} and dport <= :{last}");
-            if before.contains(&address) || close(filter).await.is_some() {
+            if before.contains(&address) || close(world, filter).await.is_some() {
                 closed.insert(address);
             }
         }
@@ -54,8 +54,9 @@ pub(super) async fn steer(mut changes: Receiver<States>) {
     }
 }
 
-async fn drain(states: &States) -> Result<(), HaproxyError> {
-    let servers = ask(PUBLIC_SOCKET.into(), "show servers state").await?;
+async fn drain(world: &dyn World, states: &States) -> Result<(), HaproxyError> {
+    let haproxy = Haproxy::public(world);
+    let servers = haproxy.servers().await?;
     let state_of = |name: &str| {
         let found = states.iter().find(|(worker, _)| worker.name.as_str() == name);
         found.map_or(State::Well, |(_, state)| *state)
@@ -63,12 +64,12 @@ async fn drain(states: &States) -> Result<(), HaproxyError> {
 
     for Change { server, address, mode } in changes(&servers, state_of) {
         let command = format!("set server {server} state {}", mode.word());
-        let answer = ask(PUBLIC_SOCKET.into(), &command).await?;
+        let answer = haproxy.ask(&command).await?;
         tracing::info!(command, answer = answer.trim(), "told the load balancer");
         if mode == Mode::Off
             && let Some(filter) = connections_to(&address, states)
         {
-            let _ = close(filter).await;
+            let _ = close(world, filter).await;
         }
     }
     Ok(())
@@ -82,8 +83,8 @@ fn connections_to(address: &str, states: &States) -> Option<String> {
     (*state == State::Blamed).then(|| format!("dst {address}"))
 }
 
-async fn close(filter: String) -> Option<String> {
-    execute(Command::from_argv(&CLOSE.map(str::to_owned)).arg(filter)).await
+async fn close(world: &dyn World, filter: String) -> Option<String> {
+    execute(world, Command::from_argv(&CLOSE.map(str::to_owned)).arg(filter)).await
 }
 
 /// Which requests a server of HAProxy gets.
@@ -96,6 +97,17 @@ enum Mode {
 }
 
 impl Mode {
+    /// Returns `None` for a state that this daemon cannot have set.
+    /// Source: HAProxy 3.0 management guide, "show servers state".
+    fn of(server: &Server) -> Option<Self> {
+        match server.admin_state {
+            0 => Some(Self::Ready),
+            8 => Some(Self::Drained),
+            1 => Some(Self::Off),
+            _ => None,
+        }
+    }
+
     fn word(self) -> &'static str {
         match self {
             Self::Ready => "ready",
@@ -114,39 +126,25 @@ struct Change {
 }
 
 /// Returns the changes after which a server is avoided only if a better one of its backend is up.
-/// Source: HAProxy 3.0 management guide, "show servers state".
-fn changes(servers: &str, state_of: impl Fn(&str) -> State) -> Vec<Change> {
-    let mut rows = Vec::new();
-    for line in servers.lines() {
-        let fields: Vec<&str> = line.split(' ').collect();
-        let [_, backend, _, name, ip, operation, admin, ..] = fields[..] else { continue };
-        let mode = match admin {
-            "0" => Mode::Ready,
-            "8" => Mode::Drained,
-            "1" => Mode::Off,
-            _ => continue,
-        };
-        // Servers without checks follow another one.
-        if let Some(&[checks, .., port]) = fields.get(13..=18)
-            && checks != "0"
-        {
-            rows.push((backend, name, operation == "2", mode, (ip, port)));
-        }
-    }
+fn changes(servers: &[Server], state_of: impl Fn(&str) -> State) -> Vec<Change> {
+    // Servers without checks follow another one.
+    let checked = servers.iter().filter(|server| server.has_checks());
+    let steered: Vec<(&Server, Mode)> =
+        checked.filter_map(|it| Some((it, Mode::of(it)?))).collect();
 
     let mut changes = Vec::new();
-    for &(backend, name, _, old, (ip, port)) in &rows {
-        let has_better = rows.iter().any(|&(its_backend, other, is_up, ..)| {
-            its_backend == backend && is_up && state_of(other) < state_of(name)
+    for &(server, old) in &steered {
+        let state = state_of(&server.name);
+        let has_better = steered.iter().any(|(other, _)| {
+            other.backend == server.backend && other.is_up && state_of(&other.name) < state
         });
-        let mode = match state_of(name) {
+        let mode = match state {
             _ if !has_better => Mode::Ready,
             State::Blamed => Mode::Off,
             _ => Mode::Drained,
         };
         if mode != old {
-            let (server, address) = (format!("{backend}/{name}"), format!("{ip}:{port}"));
-            changes.push(Change { server, address, mode });
+            changes.push(Change { server: server.path(), address: server.address.clone(), mode });
         }
     }
     // A backend must never be without a server.
@@ -189,12 +187,14 @@ mod tests {
             ([Blamed, Well], "0 1", "0 0", Some(Mode::Ready)),
         ] {
             let servers = format!(
-                "1\n2 a 1 n1 10.0.0.1 {first} 1 1 0 15 3 2 6 0 0 0 - 30001 -\n\
-                 2 a 2 n2 10.0.0.2 {second} 1 1 2 15 3 2 6 0 0 0 - 30001 -\n\
-                 3 probe 1 n1 10.0.0.1 2 0 1 1 0 1 0 1 0 0 0 0 - 30001 -\n\
-                 3 probe 2 n2 10.0.0.2 2 0 1 1 0 1 0 1 0 0 0 0 - 30001 -\n"
+                "# be_name srv_name srv_addr srv_op_state srv_admin_state srv_check_state srv_port\n\
+                 a n1 10.0.0.1 {first} 6 30001\n\
+                 a n2 10.0.0.2 {second} 6 30001\n\
+                 probe n1 10.0.0.1 2 0 0 30001\n\
+                 probe n2 10.0.0.2 2 0 0 30001\n"
             );
-            let found = changes(&servers, |name| states[usize::from(name == "n2")]);
+            let found =
+                changes(&Server::parse_all(&servers), |name| states[usize::from(name == "n2")]);
             let found: Vec<_> =
                 found.iter().map(|it| (&*it.server, &*it.address, it.mode)).collect();
             assert_eq!(found, expected.map(|it| ("a/n1", "10.0.0.1:30001", it)).as_slice());

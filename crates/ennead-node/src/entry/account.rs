@@ -12,7 +12,7 @@ use serde_json::Value;
 
 use super::config::Acme;
 use super::{acme, challenge};
-use crate::guard::etcd::{Etcd, Keys, Kv, Part, Txn};
+use crate::etcd::{Etcd, Keys, Kv, Part, Txn};
 use crate::problem::chain;
 
 pub(super) const ACCOUNT_KEY: &str = "/ennead/entry/account";

@@ -23,9 +23,10 @@ use super::acme::Proof;
 use super::config::{Acme, Config};
 use super::dns_failover::zone_of;
 use super::{acme, challenge, cloud::dns_client, name_servers};
-use crate::guard::etcd::{Etcd, Keys, Kv, Part, Txn};
-use crate::guard::haproxy::ask;
+use crate::etcd::{Etcd, Keys, Kv, Part, Txn};
+use crate::haproxy::ask;
 use crate::problem::chain;
+use crate::world::RealWorld;
 
 /// Prefix of the certificates' keys in etcd. The rest of a key is the DNS name of the certificate.
 const CERTIFICATE_KEYS: &str = "/ennead/entry/certificates/";
@@ -159,7 +160,7 @@ impl Certificates {
 
     async fn order(&self, config: &Config, acme: &Acme, name: &str) -> Result<Stored, Failure> {
         let early_failure = |why| Failure::new(Duration::from_secs(acme.pace.retry_s), why);
-        let client = dns_client(config).map_err(early_failure)?;
+        let client = dns_client(&RealWorld, config).await.map_err(early_failure)?;
         let zones = client.zones("").await.map_err(|error| early_failure(chain(&error)))?;
         let account = account::open(&self.etcd, acme).await;
         let account = account.map_err(|why| Failure::new(REORDER_AFTER, why))?;

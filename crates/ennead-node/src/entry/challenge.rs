@@ -13,7 +13,7 @@ use ennead_host::clock::now;
 use ennead_host::files;
 use tokio::net::lookup_host;
 
-use crate::guard::haproxy::ask;
+use crate::haproxy::ask;
 use crate::problem::chain;
 
 /// The path that the CA requests, followed by a token.

@@ -4,49 +4,31 @@
 use std::time::Duration;
 
 use ennead_hcloud::{Client, RetryPolicy};
-use serde::{Deserialize, Serialize};
 
 use super::config::Config;
-use crate::guard::cloud::read_token;
 use crate::problem::chain;
+use crate::world::{Held, ProxyRequest, World};
 
-/// Timeout for a request to another load balancer, which has to wait for the cloud's action.
-const PROXY_MAX: Duration = Duration::from_secs(30);
-/// How long a dead one delays the request to the next.
-const PROXY_CONNECT_MAX: Duration = Duration::from_secs(1);
-
+/// Timeout for the cloud's action that moves a floating IP.
+const MOVE_MAX: Duration = Duration::from_secs(30);
 /// Timeout for the cloud's action that changes a DNS record. Source: the ACME client lego.
 const RECORD_ACTION_MAX: Duration = Duration::from_mins(1);
 
 /// This node's access to the cloud.
-pub(super) enum Cloud {
+pub(super) enum Cloud<'a> {
     /// This node has a token.
     Direct(Client),
-    /// This node runs pods, so it has no token and sends requests to these load balancers.
-    Proxied {
-        /// A client that presents this node's certificate.
-        http: reqwest::Client,
-        /// Their URLs. The first one that answers is used.
-        proxies: Vec<String>,
-    },
+    /// This node runs pods, so it has no token and sends requests to other load balancers.
+    Proxied(&'a dyn World, &'a Config),
 }
 
-/// The server that a floating IP is assigned to, and whether this request moved it there.
-#[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Held {
-    /// The cloud's id of the server.
-    pub(super) server: Option<u64>,
-    pub(super) moved: bool,
-}
-
-impl Cloud {
-    pub(super) fn new(config: &Config) -> Result<Self, String> {
+impl<'a> Cloud<'a> {
+    pub(super) async fn new(world: &'a dyn World, config: &'a Config) -> Result<Self, String> {
         if config.proxies.is_empty() {
-            return Ok(Self::Direct(client(config, PROXY_MAX)?));
+            Ok(Self::Direct(client(world, config, MOVE_MAX).await?))
+        } else {
+            Ok(Self::Proxied(world, config))
         }
-        // The client allows a third of its timeout for connecting.
-        let http = super::tls_files(&config.etcd)?.http(PROXY_CONNECT_MAX * 3)?;
-        Ok(Self::Proxied { http, proxies: config.proxies.clone() })
     }
 
     /// Returns the server that a floating IP is assigned to.
@@ -56,7 +38,9 @@ impl Cloud {
                 let ip = client.floating_ip(address).await;
                 ip.map(|ip| ip.server).map_err(|error| chain(&error))
             }
-            Self::Proxied { .. } => Ok(self.request(reqwest::Method::GET, address).await?.server),
+            Self::Proxied(world, config) => {
+                Ok(ask_proxies(*world, config, ProxyRequest::Show(address)).await?.server)
+            }
         }
     }
 
@@ -67,42 +51,40 @@ impl Cloud {
             Self::Direct(client) => {
                 client.ensure_held(address, server).await.map_err(|error| chain(&error))
             }
-            Self::Proxied { .. } => Ok(self.request(reqwest::Method::POST, address).await?.moved),
-        }
-    }
-
-    async fn request(&self, method: reqwest::Method, address: u64) -> Result<Held, String> {
-        let Self::Proxied { http, proxies } = self else {
-            return Err("no load balancer to ask".to_owned());
-        };
-
-        let mut problems = Vec::new();
-        for proxy in proxies {
-            let request = http.request(method.clone(), format!("{proxy}/addresses/{address}"));
-            match request.timeout(PROXY_MAX).send().await {
-                Ok(answer) if answer.status().is_success() => {
-                    return answer.json().await.map_err(|error| chain(&error));
-                }
-                Ok(answer) => {
-                    let status = answer.status();
-                    let why = answer.text().await.unwrap_or_default();
-                    problems.push(format!("{proxy} answered {status}: {why}"));
-                }
-                Err(error) => problems.push(chain(&error)),
+            Self::Proxied(world, config) => {
+                Ok(ask_proxies(*world, config, ProxyRequest::Take(address)).await?.moved)
             }
         }
-
-        Err(format!("no load balancer with a token handled the request: {}", problems.join("; ")))
     }
+}
+
+/// Asks the proxies in turn, until one has handled the request.
+async fn ask_proxies(
+    world: &dyn World,
+    config: &Config,
+    request: ProxyRequest,
+) -> Result<Held, String> {
+    let mut problems = Vec::new();
+    for proxy in &config.proxies {
+        match world.ask_token_proxy(&config.etcd, proxy, request).await {
+            Ok(held) => return Ok(held),
+            Err(problem) => problems.push(problem),
+        }
+    }
+    Err(format!("no load balancer with a token handled the request: {}", problems.join("; ")))
 }
 
 /// Returns a client for changes of DNS records.
-pub(super) fn dns_client(config: &Config) -> Result<Client, String> {
-    client(config, RECORD_ACTION_MAX)
+pub(super) async fn dns_client(world: &dyn World, config: &Config) -> Result<Client, String> {
+    client(world, config, RECORD_ACTION_MAX).await
 }
 
 /// Returns a client for the cloud with short timeouts.
-fn client(config: &Config, action_max: Duration) -> Result<Client, String> {
+async fn client(
+    world: &dyn World,
+    config: &Config,
+    action_max: Duration,
+) -> Result<Client, String> {
     let policy = RetryPolicy {
         connect_max: Duration::from_secs(1),
         answer_max: Duration::from_secs(3),
@@ -114,6 +96,6 @@ fn client(config: &Config, action_max: Duration) -> Result<Client, String> {
         ..RetryPolicy::default()
     };
 
-    let token = read_token(&config.cloud.token)?;
-    Client::new(&config.cloud.endpoint, &token, policy).map_err(|error| chain(&error))
+    let token = world.cloud_token(&config.cloud.token).await?;
+    world.cloud(&config.cloud.endpoint, &token, policy)
 }

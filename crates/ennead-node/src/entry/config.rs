@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, SocketAddrV4};
 
 use camino::Utf8PathBuf;
 use ennead_guard::config::Cloud;
-pub(super) use ennead_guard::config::Etcd as EtcdConfig;
+use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_model::NodeName;
 use serde::Deserialize;
 
@@ -15,7 +15,7 @@ pub(super) const VERSION: u32 = 1;
 /// The configuration. It contains no secrets.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Config {
+pub(crate) struct Config {
     pub(super) format_version: u32,
     pub(super) node: NodeName,
     /// The cloud's id of its server.
@@ -36,7 +36,7 @@ pub(super) struct Config {
     #[serde(default)]
     pub(super) clients: BTreeMap<NodeName, Client>,
     pub(super) cloud: Cloud,
-    pub(super) etcd: EtcdConfig,
+    pub(crate) etcd: EtcdConfig,
     /// The site's floating IPs.
     #[serde(default)]
     pub(super) addresses: Vec<Address>,

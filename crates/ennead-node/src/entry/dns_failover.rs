@@ -40,7 +40,12 @@ impl Records {
             // A site cannot check itself from outside. HAProxy works on this node, or the node
             // would not lead.
             let is_own = own.contains(&address);
-            async move { (address, is_own || probe(address).await.is_some_and(|it| !it.is_closed)) }
+            async move {
+                (
+                    address,
+                    is_own || probe(zone.world, address).await.is_some_and(|it| !it.is_closed),
+                )
+            }
         });
         let checks = futures::future::join_all(checks).await;
 
@@ -60,7 +65,7 @@ impl Records {
             return Ok(());
         }
 
-        let client = super::cloud::dns_client(config)?;
+        let client = super::cloud::dns_client(zone.world, config).await?;
         for record in &config.records {
             self.correct(&client, record).await.map_err(|error| crate::problem::chain(&error))?;
         }

@@ -4,12 +4,12 @@
 //! Nothing here relies on events. The daemon polls whether this node is master, and which server
 //! has each address. So a lost or unexpected message cannot leave an address on a dead server.
 
-use std::net::{Ipv4Addr, UdpSocket};
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
+use ennead_host::Command;
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_host::{Command, Host as _, LocalHost, files};
 use futures::future::join_all;
 
 use super::cloud::Cloud;
@@ -20,6 +20,7 @@ use super::standby::Zone;
 use super::status::Board;
 use super::watch::Watch;
 use crate::problem::chain;
+use crate::world::{RealWorld, World};
 
 /// Interval between checks whether this node is master. It is short compared with an election.
 const STATE_EVERY: Duration = Duration::from_millis(100);
@@ -78,7 +79,7 @@ pub(super) async fn keep(config: &Config, watch: &Watch<'_>, zone: &Zone<'_>, bo
     let (mut last_check, mut interval) = (Stopwatch::start(), Duration::ZERO);
 
     loop {
-        let is_master = is_elected(config) && !watch.judge().yields();
+        let is_master = is_elected(watch.world, config) && !watch.judge().yields();
         if is_master != was_master {
             tracing::info!(node = %config.node, is_master, "Keepalived changed this node's role");
             board.change(|status| status.is_master = is_master && !config.addresses.is_empty());
@@ -109,37 +110,23 @@ pub(super) async fn keep(config: &Config, watch: &Watch<'_>, zone: &Zone<'_>, bo
 }
 
 /// Returns whether this node is Keepalived's master, or its site's only load balancer.
-pub(super) fn is_elected(config: &Config) -> bool {
-    config.master_address.is_none_or(is_here) && is_in_network(config)
+pub(super) fn is_elected(world: &dyn World, config: &Config) -> bool {
+    config.master_address.is_none_or(|address| is_here(world, address))
+        && is_in_network(world, config)
 }
 
 /// Returns whether this node has an address, in which case a packet to that address also has it as
 /// its source. (A successful `bind` would prove nothing, because nodes allow binding to any
 /// address.)
-pub(super) fn is_here(address: Ipv4Addr) -> bool {
-    source_for(address) == Some(address)
+pub(super) fn is_here(world: &dyn World, address: Ipv4Addr) -> bool {
+    world.source_for(address) == Some(address)
 }
 
 /// Returns whether packets to the site's other load balancers go to the private network. Without
 /// that network, Keepalived hears no peer and becomes master, although this node reaches no
 /// backend.
-pub(super) fn is_in_network(config: &Config) -> bool {
-    config.peers.iter().all(|peer| source_for(peer.private).is_some_and(|ip| ip.is_private()))
-}
-
-/// Returns the source address of a packet to an address; `None` if there is no route.
-fn source_for(address: Ipv4Addr) -> Option<Ipv4Addr> {
-    let connected = || {
-        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0))?;
-        // Selects the route and sends nothing.
-        socket.connect((address, 9))?;
-        socket.local_addr()
-    };
-
-    match connected() {
-        Ok(std::net::SocketAddr::V4(source)) => Some(*source.ip()),
-        _ => None,
-    }
+pub(super) fn is_in_network(world: &dyn World, config: &Config) -> bool {
+    config.peers.iter().all(|peer| world.source_for(peer.private).is_some_and(|ip| ip.is_private()))
 }
 
 /// Checks all addresses concurrently, so that a problem with one does not delay the others.
@@ -151,9 +138,10 @@ async fn check_addresses(
     is_promoted: bool,
     silent: &mut [u32],
 ) -> Result<(), String> {
-    let cloud = Cloud::new(config)?;
+    let world = watch.world;
+    let cloud = Cloud::new(world, config).await?;
     let checks = config.addresses.iter().zip(&*silent).map(async |(address, silent)| {
-        configure(config, address.ip).await?;
+        configure(world, config, address.ip).await?;
 
         // A new master without a rival takes the address without checking first, to save time.
         let holder = if is_promoted && !config.has_standbys {
@@ -168,10 +156,13 @@ async fn check_addresses(
         };
 
         // The cloud may have taken long to answer.
-        let is_master = master_since.is_some() && is_elected(config) && !watch.judge().yields();
+        let is_master =
+            master_since.is_some() && is_elected(watch.world, config) && !watch.judge().yields();
         // Keepalived has already checked the master's HAProxy.
-        if should_take(is_master, holder) && (is_master || answers(Ipv4Addr::LOCALHOST).await) {
-            take(config, &cloud, address).await?;
+        if should_take(is_master, holder)
+            && (is_master || answers(world, Ipv4Addr::LOCALHOST).await)
+        {
+            take(world, config, &cloud, address).await?;
         }
         Ok::<_, String>(holder)
     });
@@ -189,23 +180,36 @@ async fn check_addresses(
 
 /// Adds an address to the public interface if a network change removed it. All candidates have it,
 /// so that a move only changes the cloud's routing.
-pub(super) async fn configure(config: &Config, address: Ipv4Addr) -> Result<(), String> {
-    if is_here(address) {
+pub(super) async fn configure(
+    world: &dyn World,
+    config: &Config,
+    address: Ipv4Addr,
+) -> Result<(), String> {
+    if is_here(world, address) {
         return Ok(());
     }
 
-    change_interface(config, "replace", address).await
+    change_interface(world, config, "replace", address).await
 }
 
-pub(super) async fn unconfigure(config: &Config, address: Ipv4Addr) -> Result<(), String> {
-    change_interface(config, "delete", address).await
+pub(super) async fn unconfigure(
+    world: &dyn World,
+    config: &Config,
+    address: Ipv4Addr,
+) -> Result<(), String> {
+    change_interface(world, config, "delete", address).await
 }
 
-async fn change_interface(config: &Config, verb: &str, address: Ipv4Addr) -> Result<(), String> {
+async fn change_interface(
+    world: &dyn World,
+    config: &Config,
+    verb: &str,
+    address: Ipv4Addr,
+) -> Result<(), String> {
     let prefix = format!("{address}/32");
     let command = ["address", verb, &prefix, "dev", &config.interface];
     let command = Command::new("ip").args(command);
-    LocalHost::new("this node").run_ok(&command).await.map(drop).map_err(|error| chain(&error))
+    world.run(&command).await.map(drop).map_err(|error| chain(&error))
 }
 
 /// Classifies the server that has an address; `None` if it does not answer or has given up.
@@ -218,12 +222,12 @@ fn holder(
     master_for: Duration,
 ) -> Option<Holder> {
     if server == Some(config.server) {
-        note_way(address.ip, Some(address.ip));
+        note_way(watch.world, address.ip, Some(address.ip));
         return Some(Holder::Own);
     }
 
     let peer = config.peers.iter().find(|peer| Some(peer.server) == server);
-    note_way(address.ip, peer.map(|peer| peer.public));
+    note_way(watch.world, address.ip, peer.map(|peer| peer.public));
     if peer.is_none() && !zone.may_take_back(address.ip) {
         return Some(Holder::Standby);
     }
@@ -239,28 +243,34 @@ fn holder(
     (!report.fitness.yields_to(watch.judge().fitness)).then_some(Holder::Other)
 }
 
-pub(super) async fn take(config: &Config, cloud: &Cloud, address: &Address) -> Result<(), String> {
+pub(super) async fn take(
+    world: &dyn World,
+    config: &Config,
+    cloud: &Cloud<'_>,
+    address: &Address,
+) -> Result<(), String> {
     let watch = Stopwatch::start();
     if cloud.take(address.id, config.server).await? {
         let took_ms = watch.elapsed().as_millis();
         tracing::info!(ip = %address.ip, took_ms, "took the address");
     }
-    note_way(address.ip, Some(address.ip));
+    note_way(world, address.ip, Some(address.ip));
     Ok(())
 }
 
 /// Returns where this node must connect to reach the server that users of a floating IP reach;
 /// `None` if it knows of none. Packets to its own site's address would never leave this node.
 pub(crate) fn way_to(address: Ipv4Addr) -> Option<Ipv4Addr> {
-    if !is_here(address) {
+    let world: &dyn World = &RealWorld;
+    if !is_here(world, address) {
         return Some(address);
     }
-    files::read_text(&way_path(address)).ok()??.parse().ok()
+    world.read(&way_path(address))?.parse().ok()
 }
 
-fn note_way(address: Ipv4Addr, way: Option<Ipv4Addr>) {
+fn note_way(world: &dyn World, address: Ipv4Addr, way: Option<Ipv4Addr>) {
     let text = way.map(|it| it.to_string()).unwrap_or_default();
-    if let Err(error) = files::write(&way_path(address), text) {
+    if let Err(error) = world.write(&way_path(address), text) {
         tracing::warn!(%error, "the probes of availability do not learn who has the address");
     }
 }
@@ -285,7 +295,7 @@ mod tests {
 
     #[test]
     fn a_node_knows_its_addresses() {
-        assert!(is_here(Ipv4Addr::LOCALHOST));
-        assert!(!is_here(Ipv4Addr::new(192, 0, 2, 1)));
+        assert!(is_here(&RealWorld, Ipv4Addr::LOCALHOST));
+        assert!(!is_here(&RealWorld, Ipv4Addr::new(192, 0, 2, 1)));
     }
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use ennead_guard::LeaseId;
 
-use crate::guard::etcd::{Compare, Etcd, EtcdError, Keys, Part, Renewal, Txn};
+use crate::etcd::{Compare, Etcd, EtcdError, Keys, Part, Renewal, Txn};
 
 const KEY: &str = "/ennead/entry/leader";
 

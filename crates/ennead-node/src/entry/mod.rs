@@ -32,7 +32,7 @@ mod probe;
 mod sites;
 mod standby;
 mod status;
-mod token_proxy;
+pub(crate) mod token_proxy;
 mod watch;
 
 pub(crate) use floating_ips::way_to;
@@ -50,13 +50,14 @@ use ennead_host::{HostError, files};
 use thiserror::Error;
 
 use crate::disks::read_json;
-use crate::guard::etcd::{Etcd, TlsFiles};
+use crate::etcd::{Etcd, TlsFiles};
+use crate::world::{RealWorld, World};
 use certificate::Certificates;
-use config::{Config, EtcdConfig};
+pub(crate) use config::Config;
 use dns_failover::Records;
 use leader::Election;
 use standby::Zone;
-use status::Board;
+pub(crate) use status::Board;
 use watch::Watch;
 
 /// Interval between checks of the sites, and between renewals of the leadership.
@@ -66,7 +67,7 @@ const LEAD_MAX: Duration = Duration::from_mins(1);
 /// Timeout for a check of the certificates, including an order.
 const CERTIFICATE_MAX: Duration = Duration::from_mins(10);
 /// Timeout for a request to etcd.
-const ETCD_MAX: Duration = Duration::from_secs(3);
+pub(crate) const ETCD_MAX: Duration = Duration::from_secs(3);
 
 /// The daemon cannot start, or the account cannot be replaced.
 #[derive(Debug, Error)]
@@ -100,17 +101,30 @@ pub enum EntryError {
 pub async fn run(path: &Utf8Path) -> Result<(), EntryError> {
     let (config, etcd) = load(path)?;
     let (board, leads) = (Board::new(), AtomicBool::new(false));
-    let (watch, zone) = (Watch::new(&config), Zone::new(&config));
     tokio::join!(
-        Box::pin(watch.run(&etcd, &board)),
-        Box::pin(zone.run(&etcd, &watch, &board)),
-        floating_ips::keep(&config, &watch, &zone, &board),
+        Box::pin(fail_over(&RealWorld, &config, &etcd, &leads, &board)),
         token_proxy::serve(&config),
-        lead(&config, &watch, &zone, Arc::clone(&etcd), &leads, &board),
         keep_certificate(&config, Arc::clone(&etcd), &leads, &board),
         board.publish(Utf8Path::new(STATUS_FILE)),
     );
     Ok(())
+}
+
+/// Runs the loops that decide where users go. Never returns. `leads` gets whether this node leads.
+pub(crate) async fn fail_over(
+    world: &dyn World,
+    config: &Config,
+    etcd: &Arc<Etcd>,
+    leads: &AtomicBool,
+    board: &Board,
+) {
+    let (watch, zone) = (Watch::new(world, config), Zone::new(world, config));
+    tokio::join!(
+        Box::pin(watch.run(etcd, board)),
+        Box::pin(zone.run(etcd, &watch, board)),
+        floating_ips::keep(config, &watch, &zone, board),
+        lead(config, &watch, &zone, Arc::clone(etcd), leads, board),
+    );
 }
 
 /// Replaces the platform's account with the CA of its public certificates, if it has one.
@@ -133,7 +147,7 @@ fn load(path: &Utf8Path) -> Result<(Config, Arc<Etcd>), EntryError> {
         )));
     }
 
-    let tls = tls_files(&config.etcd).map_err(invalid)?;
+    let tls = TlsFiles::read(&config.etcd).map_err(invalid)?;
     let etcd = Arc::new(Etcd::new(&config.etcd.endpoints, &tls, ETCD_MAX).map_err(invalid)?);
     Ok((config, etcd))
 }
@@ -143,12 +157,6 @@ fn read_file(path: &Utf8Path) -> Result<String, EntryError> {
         path: path.to_string(),
         why: "it does not exist".to_owned(),
     })
-}
-
-/// Returns the certificate that this daemon presents to etcd and other load balancers.
-fn tls_files(etcd: &EtcdConfig) -> Result<TlsFiles, String> {
-    let read = |path| read_file(path).map(String::into_bytes).map_err(|error| error.to_string());
-    Ok(TlsFiles { ca: read(&etcd.ca)?, cert: read(&etcd.cert)?, key: read(&etcd.key)? })
 }
 
 /// Stands for election and, while this node leads, maintains the DNS records. Returns at once if
@@ -171,7 +179,7 @@ async fn lead(
         let elected = async {
             // A load balancer that cannot serve users must not decide about others.
             let is_fit = watch.judge().fitness.fault().is_none();
-            let round = if is_fit && probe::answers(Ipv4Addr::LOCALHOST).await {
+            let round = if is_fit && probe::answers(watch.world, Ipv4Addr::LOCALHOST).await {
                 election.round().await
             } else {
                 election.resign().await.map(|()| false)

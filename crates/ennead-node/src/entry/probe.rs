@@ -1,64 +1,53 @@
 //! Load balancers exchange their reports in a header of HAProxy's answer to probes. That works over
 //! either network, and a report also proves that the sender's HAProxy answers.
 
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use ennead_components::haproxy::{PUBLIC_SOCKET, PUBLIC_STATUS_PORT, PUBLIC_UNIT, REPORT_MAP};
-use ennead_host::clock::now;
-use ennead_host::files;
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-use tokio::net::TcpStream;
+use ennead_components::haproxy::{PUBLIC_STATUS_PORT, PUBLIC_UNIT, REPORT_MAP};
 use tokio::time::timeout;
 
 use super::fitness::Report;
-use crate::guard::haproxy::{HaproxyError, ask};
+use crate::haproxy::{Haproxy, HaproxyError};
+use crate::world::World;
 
 pub(super) const ANSWER_MAX: Duration = Duration::from_secs(2);
-const ANSWER_BYTES_MAX: usize = 1024;
 /// HAProxy repeats the last report of a dead daemon. It counts for this many seconds.
 const REPORT_AGE_MAX_S: u64 = 20;
 
 /// Returns whether HAProxy at this address answers an HTTP request.
-pub(super) async fn answers(address: Ipv4Addr) -> bool {
-    probe(address).await.is_some()
+pub(super) async fn answers(world: &dyn World, address: Ipv4Addr) -> bool {
+    probe(world, address).await.is_some()
 }
 
 /// Returns whether this node's HAProxy works. A flood makes it answer late, and would follow the
 /// address. But unlike a frozen HAProxy, a busy one uses CPU time.
-pub(super) async fn is_alive() -> bool {
+pub(super) async fn is_alive(world: &dyn World) -> bool {
     const BUSY_US: u64 = 50_000;
-    let before = cpu_time_us();
+    let before = cpu_time_us(world);
     // Unlike port 80, this one has connections of its own.
-    ask_http(Ipv4Addr::LOCALHOST, PUBLIC_STATUS_PORT, "/healthz").await.is_some()
-        || cpu_time_us().zip(before).is_some_and(|(after, before)| after > before + BUSY_US)
+    ask_http(world, Ipv4Addr::LOCALHOST, PUBLIC_STATUS_PORT, "/healthz").await.is_some()
+        || cpu_time_us(world).zip(before).is_some_and(|(after, before)| after > before + BUSY_US)
 }
 
-fn cpu_time_us() -> Option<u64> {
+fn cpu_time_us(world: &dyn World) -> Option<u64> {
     ["/sys/fs/cgroup/unified", "/sys/fs/cgroup"].into_iter().find_map(|root| {
         let path = format!("{root}/system.slice/{PUBLIC_UNIT}/cpu.stat");
-        let text = files::read_text(path.as_str().into()).ok()??;
+        let text = world.read(path.as_str().into())?;
         text.lines().next()?.strip_prefix("usage_usec ")?.parse().ok()
     })
 }
 
 /// Returns the report from this address, which may be empty; `None` if HAProxy does not answer.
-pub(super) async fn probe(address: Ipv4Addr) -> Option<Report> {
+pub(super) async fn probe(world: &dyn World, address: Ipv4Addr) -> Option<Report> {
     // The path for the platform's own probes, which are not logged.
-    let answer = ask_http(address, 80, "/.well-known/ennead").await?;
-    Some(parse(&answer, now().as_second()).unwrap_or_default())
+    let answer = ask_http(world, address, 80, "/.well-known/ennead").await?;
+    Some(parse(&answer, world.now().as_second()).unwrap_or_default())
 }
 
-async fn ask_http(address: Ipv4Addr, port: u16, path: &str) -> Option<String> {
-    let exchange = async {
-        let mut stream = TcpStream::connect((address, port)).await?;
-        stream.write_all(format!("HEAD {path} HTTP/1.0\r\n\r\n").as_bytes()).await?;
-        // The answer fits into one packet.
-        let mut answer = vec![0; ANSWER_BYTES_MAX];
-        let length = stream.read(&mut answer).await?;
-        Ok::<_, std::io::Error>(String::from_utf8_lossy(&answer[..length]).into_owned())
-    };
-
+async fn ask_http(world: &dyn World, address: Ipv4Addr, port: u16, path: &str) -> Option<String> {
+    let request = format!("HEAD {path} HTTP/1.0\r\n\r\n");
+    let exchange = world.request(SocketAddrV4::new(address, port), &request);
     let answer = timeout(ANSWER_MAX, exchange).await.ok()?.ok()?;
     answer.starts_with("HTTP/").then_some(answer)
 }
@@ -70,12 +59,13 @@ fn parse(answer: &str, now_s: i64) -> Option<Report> {
 }
 
 /// Gives this node's report to its HAProxy.
-pub(super) async fn publish(report: Report) -> Result<(), HaproxyError> {
+pub(super) async fn publish(world: &dyn World, report: Report) -> Result<(), HaproxyError> {
+    let haproxy = Haproxy::public(world);
     let entry =
-        format!("map {REPORT_MAP} report {}", serde_json::json!([now().as_second(), report]));
+        format!("map {REPORT_MAP} report {}", serde_json::json!([world.now().as_second(), report]));
     // After each start or reload, the map is empty.
-    if !ask(PUBLIC_SOCKET.into(), &format!("set {entry}")).await?.trim().is_empty() {
-        ask(PUBLIC_SOCKET.into(), &format!("add {entry}")).await?;
+    if !haproxy.ask(&format!("set {entry}")).await?.trim().is_empty() {
+        haproxy.ask(&format!("add {entry}")).await?;
     }
     Ok(())
 }

@@ -18,7 +18,8 @@ use super::floating_ips::{CHECK_MAX, MASTER_EVERY, configure, is_here, take, unc
 use super::probe::{is_alive, probe};
 use super::status::Board;
 use super::watch::{Watch, sees_primary};
-use crate::guard::etcd::{Etcd, EtcdError, Keys, Part, Renewal, Txn};
+use crate::etcd::{Etcd, EtcdError, Keys, Part, Renewal, Txn};
+use crate::world::World;
 
 const KEYS: &str = "/ennead/entry/roster/";
 const ROUND_EVERY: Duration = Duration::from_secs(1);
@@ -53,13 +54,14 @@ struct State {
 
 /// What this load balancer knows about the others in its network zone.
 pub(super) struct Zone<'a> {
+    pub(super) world: &'a dyn World,
     config: &'a Config,
     state: Mutex<State>,
 }
 
 impl<'a> Zone<'a> {
-    pub(super) fn new(config: &'a Config) -> Self {
-        Self { config, state: Mutex::default() }
+    pub(super) fn new(world: &'a dyn World, config: &'a Config) -> Self {
+        Self { world, config, state: Mutex::default() }
     }
 
     /// Returns whether this node may take its site's address from a server outside the site, or
@@ -88,14 +90,14 @@ impl<'a> Zone<'a> {
         let mut blind = 0;
         loop {
             // With one bad link, a site can reach etcd through a third one, but not the primary.
-            let sees_primary = sees_primary().await;
+            let sees_primary = sees_primary(self.world).await;
             count(&mut blind, !sees_primary && self.roster().is_some_and(|it| it.has_primary()));
             watch.note_blindness(blind >= BLIND_AFTER);
             let line = if blind >= BLIND_AFTER { Line::default() } else { self.line(sees_primary) };
 
             // A node without etcd's majority cannot renew its lease anyway.
             let is_absent = matches!(watch.judge().fitness, Fitness::Offline | Fitness::Unknown);
-            if !is_absent && is_alive().await {
+            if !is_absent && is_alive(self.world).await {
                 let round =
                     async { self.renew(etcd, line).await.map_err(|error| error.to_string()) };
                 board.round("the roster of load balancers in etcd", CHECK_MAX, round).await;
@@ -150,7 +152,12 @@ impl<'a> Zone<'a> {
     }
 
     fn borrowed(&self) -> Vec<Ipv4Addr> {
-        self.config.standby_for.iter().map(|it| it.ip).filter(|ip| is_here(*ip)).collect()
+        self.config
+            .standby_for
+            .iter()
+            .map(|it| it.ip)
+            .filter(|ip| is_here(self.world, *ip))
+            .collect()
     }
 
     fn rest(&self, length: Duration) {
@@ -163,18 +170,19 @@ impl<'a> Zone<'a> {
         loop {
             board.round(&task, CHECK_MAX, self.check(address)).await;
             board.change(|status| status.borrowed = self.borrowed());
-            pause_for(if is_here(address.ip) { MASTER_EVERY } else { ROUND_EVERY }).await;
+            pause_for(if is_here(self.world, address.ip) { MASTER_EVERY } else { ROUND_EVERY })
+                .await;
         }
     }
 
     /// The address is on this node's interface only while the node takes or holds it. Otherwise,
     /// this node's probes of the address would never leave it.
     async fn check(&self, address: &Address) -> Result<(), String> {
-        let config = self.config;
-        if is_here(address.ip) {
-            if Cloud::new(config)?.holder(address.id).await? != Some(config.server) {
+        let Self { world, config, .. } = *self;
+        if is_here(self.world, address.ip) {
+            if Cloud::new(world, config).await?.holder(address.id).await? != Some(config.server) {
                 tracing::info!(ip = %address.ip, "this node does not hold the address");
-                unconfigure(config, address.ip).await?;
+                unconfigure(world, config, address.ip).await?;
             }
             return Ok(());
         }
@@ -182,8 +190,12 @@ impl<'a> Zone<'a> {
             return Ok(());
         }
 
+        // Before the last check, because reading the token waits for the disk.
+        let cloud =
+            Cloud::new(world, config).await.inspect_err(|_| self.rest(REST_AFTER_FAILURE))?;
+
         // A load balancer whose daemon restarts is off the roster, but still serves.
-        let report = probe(address.ip).await;
+        let report = probe(world, address.ip).await;
         let is_served =
             report.is_some_and(|it| it.fitness.serves() || it.fitness == Fitness::Unknown);
         // The probe may have taken long.
@@ -191,9 +203,8 @@ impl<'a> Zone<'a> {
             return Ok(());
         }
 
-        configure(config, address.ip).await?;
-        let taken = async { take(config, &Cloud::new(config)?, address).await };
-        taken.await.inspect_err(|_| self.rest(REST_AFTER_FAILURE))
+        configure(world, config, address.ip).await?;
+        take(world, config, &cloud, address).await.inspect_err(|_| self.rest(REST_AFTER_FAILURE))
     }
 
     fn is_borrower(&self, address: Ipv4Addr) -> bool {

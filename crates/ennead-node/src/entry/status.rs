@@ -98,10 +98,10 @@ impl Status {
 
 /// The status, as the daemon's tasks update it.
 #[derive(Debug)]
-pub(super) struct Board(Mutex<Status>);
+pub(crate) struct Board(Mutex<Status>);
 
 impl Board {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(Mutex::new(Status {
             at: now(),
             is_master: false,

@@ -26,10 +26,11 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use x509_parser::extensions::GeneralName;
 
-use super::cloud::{Cloud, Held};
+use super::cloud::Cloud;
 use super::config::{Client, Config};
-use crate::guard::etcd::TlsFiles;
+use crate::etcd::TlsFiles;
 use crate::problem::chain;
+use crate::world::{Held, ProxyRequest, RealWorld, World};
 
 /// The common name of this daemon's certificates. Other services on a node have different ones.
 const COMMON_NAME: &str = "entry";
@@ -68,9 +69,7 @@ async fn holder(
     ConnectInfo(caller): ConnectInfo<Caller>,
     Path(address): Path<u64>,
 ) -> Result<Json<Held>, Refusal> {
-    permitted(&config, &caller, address)?;
-    let server = Cloud::new(&config).map_err(failed)?.holder(address).await.map_err(failed)?;
-    Ok(Json(Held { server, moved: false }))
+    handle(&RealWorld, &config, &caller.0, ProxyRequest::Show(address)).await.map(Json)
 }
 
 async fn take(
@@ -78,17 +77,37 @@ async fn take(
     ConnectInfo(caller): ConnectInfo<Caller>,
     Path(address): Path<u64>,
 ) -> Result<Json<Held>, Refusal> {
-    let server = permitted(&config, &caller, address)?.server;
-    let moved = Cloud::new(&config).map_err(failed)?.take(address, server).await.map_err(failed)?;
-    tracing::info!(node = %caller.0, address, moved, "assigned an address to another load balancer");
-    Ok(Json(Held { server: Some(server), moved }))
+    handle(&RealWorld, &config, &caller.0, ProxyRequest::Take(address)).await.map(Json)
 }
 
-fn permitted<'a>(config: &'a Config, caller: &Caller, address: u64) -> Result<&'a Client, Refusal> {
-    let client = config.clients.get(&caller.0).filter(|it| it.addresses.contains(&address));
+/// Carries out the request of another load balancer.
+pub(crate) async fn handle(
+    world: &dyn World,
+    config: &Config,
+    caller: &NodeName,
+    request: ProxyRequest,
+) -> Result<Held, Refusal> {
+    let (ProxyRequest::Show(address) | ProxyRequest::Take(address)) = request;
+    let server = permitted(config, caller, address)?.server;
+    let cloud = Cloud::new(world, config).await.map_err(failed)?;
+
+    if let ProxyRequest::Show(_) = request {
+        return Ok(Held { server: cloud.holder(address).await.map_err(failed)?, moved: false });
+    }
+    let moved = cloud.take(address, server).await.map_err(failed)?;
+    tracing::info!(node = %caller, address, moved, "assigned an address to another load balancer");
+    Ok(Held { server: Some(server), moved })
+}
+
+fn permitted<'a>(
+    config: &'a Config,
+    caller: &NodeName,
+    address: u64,
+) -> Result<&'a Client, Refusal> {
+    let client = config.clients.get(caller).filter(|it| it.addresses.contains(&address));
     client.ok_or_else(|| {
-        tracing::warn!(node = %caller.0, address, "refused to move an address");
-        (StatusCode::FORBIDDEN, format!("{} may not hold this address", caller.0))
+        tracing::warn!(node = %caller, address, "refused to move an address");
+        (StatusCode::FORBIDDEN, format!("{caller} may not hold this address"))
     })
 }
 
@@ -103,7 +122,7 @@ struct TlsListener {
 }
 
 async fn listen(address: SocketAddrV4, config: &Config) -> Result<TlsListener, String> {
-    let tls = TlsAcceptor::from(Arc::new(server_config(&super::tls_files(&config.etcd)?)?));
+    let tls = TlsAcceptor::from(Arc::new(server_config(&TlsFiles::read(&config.etcd)?)?));
     let tcp = TcpListener::bind(address).await.map_err(|error| format!("{address}: {error}"))?;
     Ok(TlsListener { tcp, tls })
 }

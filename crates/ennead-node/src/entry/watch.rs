@@ -9,12 +9,10 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use camino::Utf8Path;
-use ennead_components::haproxy::{PUBLIC_SOCKET, SOCKET};
 use ennead_components::keepalived::{OUT_OF_USE, YIELDS_PATH};
-use ennead_host::clock::{Stopwatch, now, pause_for};
-use ennead_host::{Command, Host as _, LocalHost, files};
+use ennead_host::Command;
+use ennead_host::clock::{Stopwatch, pause_for};
 use futures::future::join_all;
-use tokio::net::{TcpStream, lookup_host};
 use tokio::time::timeout;
 
 use super::config::{Config, Peer, Record};
@@ -22,9 +20,10 @@ use super::fitness::{Fitness, HEARD_FOR, Judge, Report, count};
 use super::floating_ips::{is_elected, is_here, is_in_network};
 use super::probe::{ANSWER_MAX, probe, publish};
 use super::status::Board;
+use crate::etcd::{Etcd, Keys, Part, Txn};
 use crate::guard::bad_networks;
-use crate::guard::etcd::{Etcd, Keys, Part, Txn};
-use crate::guard::haproxy::ask;
+use crate::haproxy::{Haproxy, Statistics};
+use crate::world::World;
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 /// Seconds after which yielding and closing end by themselves.
@@ -60,16 +59,17 @@ struct State {
 
 /// What this load balancer knows about itself and the others.
 pub(super) struct Watch<'a> {
+    pub(super) world: &'a dyn World,
     config: &'a Config,
     state: Mutex<State>,
 }
 
 impl<'a> Watch<'a> {
-    pub(super) fn new(config: &'a Config) -> Self {
+    pub(super) fn new(world: &'a dyn World, config: &'a Config) -> Self {
         // Until a peer has had time to answer, it may be the rightful holder.
         let assumed = Heard { report: Report::default(), since: Stopwatch::start(), steady: 0 };
         let heard = config.peers.iter().map(|peer| (peer.public, assumed)).collect();
-        Self { config, state: Mutex::new(State { heard, ..State::default() }) }
+        Self { world, config, state: Mutex::new(State { heard, ..State::default() }) }
     }
 
     pub(super) fn judge(&self) -> Judge {
@@ -112,7 +112,7 @@ impl<'a> Watch<'a> {
         let mut steady = 0;
         loop {
             let asked = Stopwatch::start();
-            let answer = probe(address).await;
+            let answer = probe(self.world, address).await;
             let serves = answer.is_some_and(|it| it.fitness.serves());
             count(&mut steady, serves && asked.elapsed() < PROMPT_MAX);
             if let Some(report) = answer {
@@ -131,7 +131,7 @@ impl<'a> Watch<'a> {
             // The primary may be on this node. Then etcd shows who is on the wrong side of a cut.
             let is_split =
                 self.config.peers.iter().any(|it| answers(it.public) && !answers(it.private));
-            let fault = if sees_primary().await {
+            let fault = if sees_primary(self.world).await {
                 is_split.then_some(Fitness::Impaired)
             } else {
                 Some(Fitness::Isolated)
@@ -146,19 +146,21 @@ impl<'a> Watch<'a> {
         if others.is_empty() {
             return;
         }
-        let answers = |address| self.heard(address, ANSWER_MAX).is_some() && !is_here(address);
+        let answers =
+            |address| self.heard(address, ANSWER_MAX).is_some() && !is_here(self.world, address);
         loop {
             // If no other load balancer answers, the cloud's API shows whose fault that is.
             let fault = if others.iter().any(|it| answers(*it)) {
                 None
-            } else if !connects(&self.config.cloud.endpoint).await {
+            } else if !connects(self.world, &self.config.cloud.endpoint).await {
                 Some(Fitness::Offline)
-            } else if self.config.peers.iter().any(|it| answers(it.private)) || sees_primary().await
+            } else if self.config.peers.iter().any(|it| answers(it.private))
+                || sees_primary(self.world).await
             {
                 // A flood can silence other sites and applications, but not the database's checks.
                 None
             } else {
-                has_lost_all_applications().await.then_some(Fitness::Alone)
+                has_lost_all_applications(self.world).await.then_some(Fitness::Alone)
             };
             self.state().outside = fault;
             pause_for(ROUND_EVERY).await;
@@ -173,12 +175,12 @@ impl<'a> Watch<'a> {
             // A flood of this node's link would break the series.
             let asked = Stopwatch::start();
             let is_isolated = self.judge().fitness == Fitness::Isolated;
-            let is_online = is_isolated && connects(&self.config.cloud.endpoint).await;
+            let is_online = is_isolated && connects(self.world, &self.config.cloud.endpoint).await;
             count(&mut steady, is_online && asked.elapsed() < PROMPT_MAX);
 
             let mut preferred = BTreeSet::new();
             for record in self.config.records.iter().filter(|_| steady >= STEADY_AFTER) {
-                let named = resolve(record).await;
+                let named = resolve(self.world, record).await;
                 // A record that prefers another site lacks this one anyway.
                 let is_dropped = record.preferred.is_none_or(|ip| self.is_own(ip))
                     && !named.iter().any(|ip| self.is_own(*ip));
@@ -198,7 +200,7 @@ impl<'a> Watch<'a> {
             let peers: Vec<Fitness> = reports.map(|it| it.unwrap_or_default().0.fitness).collect();
             let found = self.found();
             let replaceable = self.replaceable(found);
-            let is_elected = is_elected(self.config);
+            let is_elected = is_elected(self.world, self.config);
             self.state().judge.round(found, &peers, !replaceable.is_empty(), is_elected);
 
             let judge = self.judge();
@@ -208,24 +210,25 @@ impl<'a> Watch<'a> {
                 board.change(|status| status.fault = report.fitness.fault().map(str::to_owned));
             }
 
-            let until = if judge.yields() { now().as_second() + EFFECT_S } else { 0 };
-            if let Err(error) = files::write(Utf8Path::new(YIELDS_PATH), format!("{until}\n")) {
+            let until = if judge.yields() { self.world.now().as_second() + EFFECT_S } else { 0 };
+            if let Err(error) = self.world.write(Utf8Path::new(YIELDS_PATH), format!("{until}\n")) {
                 tracing::warn!(%error, "Keepalived does not learn whether this node can serve");
             }
             if report.is_closed {
-                close(&replaceable).await;
+                close(self.world, &replaceable).await;
             }
             // Keepalived and the health check notice a HAProxy that does not answer.
-            let _ = publish(report).await;
+            let _ = publish(self.world, report).await;
             pause_for(ROUND_EVERY).await;
         }
     }
 
     fn found(&self) -> Fitness {
-        if Utf8Path::new(OUT_OF_USE).exists() {
+        if self.world.exists(OUT_OF_USE.into()) {
             return Fitness::Unknown;
         }
-        let is_bad = bad_networks().contains(&self.config.node) || !is_in_network(self.config);
+        let is_bad = bad_networks(self.world).contains(&self.config.node)
+            || !is_in_network(self.world, self.config);
         let otherwise = if is_bad { Fitness::Impaired } else { Fitness::Good };
         let state = self.state();
         if let Some(fault) = state.outside {
@@ -241,7 +244,7 @@ impl<'a> Watch<'a> {
     fn replaceable(&self, found: Fitness) -> BTreeSet<Ipv4Addr> {
         let serves = |ip: &Ipv4Addr| match self.heard(*ip, ANSWER_MAX) {
             // No other site can serve worse.
-            _ if found == Fitness::Alone => !self.is_own(*ip) && !is_here(*ip),
+            _ if found == Fitness::Alone => !self.is_own(*ip) && !is_here(self.world, *ip),
             Some(heard) => heard.steady >= STEADY_AFTER,
             None => self.state().preferred.contains(ip),
         };
@@ -263,41 +266,34 @@ impl<'a> Watch<'a> {
 }
 
 /// Returns whether the checks of the database's HAProxy find a primary.
-pub(super) async fn sees_primary() -> bool {
-    // Lists all backends, because the name `write` would select the frontend.
-    let statistics = ask(SOCKET.into(), "show stat -1 2 -1").await;
-    let is_up = |line: &str| line.starts_with("write,BACKEND,") && line.contains(",UP,");
-    statistics.is_ok_and(|it| it.lines().any(is_up))
+pub(super) async fn sees_primary(world: &dyn World) -> bool {
+    Haproxy::internal(world).is_up("write").await.unwrap_or(false)
 }
 
 /// Returns whether the public HAProxy has routes to applications, and all their checks fail.
-async fn has_lost_all_applications() -> bool {
-    /// The column `status`. Source: HAProxy 3.0 management guide, "CSV format".
-    const STATUS: usize = 17;
-    let Ok(servers) = ask(PUBLIC_SOCKET.into(), "show stat -1 4 -1").await else { return false };
-    let of_routes = servers.lines().filter(|line| line.starts_with("route_"));
-    let states: Vec<&str> = of_routes.filter_map(|line| line.split(',').nth(STATUS)).collect();
-    !states.is_empty() && states.iter().all(|it| it.starts_with("DOWN") || it.starts_with("MAINT"))
+async fn has_lost_all_applications(world: &dyn World) -> bool {
+    let Ok(mut servers) = Haproxy::public(world).statistics().await else { return false };
+    servers.retain(|server| server.backend.starts_with("route_"));
+    !servers.is_empty() && servers.iter().all(Statistics::is_down)
 }
 
 /// Returns those of a record's addresses that DNS names now; none if it does not answer.
-async fn resolve(record: &Record) -> Vec<Ipv4Addr> {
-    let answer = timeout(ANSWER_MAX, lookup_host((record.name.as_str(), 0))).await;
+async fn resolve(world: &dyn World, record: &Record) -> Vec<Ipv4Addr> {
+    let answer = timeout(ANSWER_MAX, world.resolve(&record.name)).await;
     let Ok(Ok(found)) = answer else { return Vec::new() };
-    let found: Vec<IpAddr> = found.map(|it| it.ip()).collect();
     record.addresses.iter().copied().filter(|ip| found.contains(&IpAddr::V4(*ip))).collect()
 }
 
 /// Returns whether a URL's host accepts a connection. That needs no token, and is no request.
-async fn connects(url: &str) -> bool {
+async fn connects(world: &dyn World, url: &str) -> bool {
     let Ok(url) = reqwest::Url::parse(url) else { return false };
-    let Some(target) = url.host_str().zip(url.port_or_known_default()) else { return false };
-    matches!(timeout(ANSWER_MAX, TcpStream::connect(target)).await, Ok(Ok(_)))
+    let Some((host, port)) = url.host_str().zip(url.port_or_known_default()) else { return false };
+    matches!(timeout(ANSWER_MAX, world.connect(host, port)).await, Ok(Ok(())))
 }
 
 /// Resets new and open HTTPS connections. Browsers then try the next address, which they do not
 /// after an error page. Port 80 stays open for probes.
-async fn close(addresses: &BTreeSet<Ipv4Addr>) {
+async fn close(world: &dyn World, addresses: &BTreeSet<Ipv4Addr>) {
     let elements = addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
     let script = format!(
         "table inet ennead-closed {{}}
@@ -313,7 +309,7 @@ table inet ennead-closed {{
     );
 
     let command = Command::new("nft").args(["--file", "-"]).stdin(script).deadline(ANSWER_MAX);
-    if let Err(error) = LocalHost::new("this node").run_ok(&command).await {
+    if let Err(error) = world.run(&command).await {
         tracing::warn!(%error, "cannot send this site's users to another site");
     }
 }

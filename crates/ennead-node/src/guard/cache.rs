@@ -3,12 +3,14 @@
 //! Sentinels do not, as long as most of them still reach it. This node's own Sentinel promotes only
 //! a replica that it reaches, and so one that can get the last writes.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_components::{ComponentAction as _, valkey};
+use ennead_host::Command;
 use ennead_host::clock::pause_for;
-use ennead_host::{Command, Host as _, LocalHost};
-use ennead_model::NodeName;
+
+use super::tasks::Tasks;
 
 /// After how many seconds of a bad network to try. Not for ever, because each try pauses writes.
 const TRIES_AT_S: [u32; 3] = [5, 20, 60];
@@ -36,18 +38,18 @@ impl Fault {
 }
 
 /// Never returns.
-pub(crate) async fn watch(own: NodeName) {
+pub(crate) async fn watch(tasks: Arc<Tasks>) {
     let mut fault = Fault::default();
     loop {
         pause_for(Duration::from_secs(1)).await;
         // With several bad networks, the next primary might be no better.
-        let bad = super::bad_networks();
-        if !fault.is_due(bad.len() == 1 && bad.contains(&own)) {
+        let bad = tasks.heartbeats().bad_networks(0);
+        if !fault.is_due(bad.len() == 1 && bad.contains(&tasks.config.node)) {
             continue;
         }
 
         let command = Command::from_argv(&valkey::Action::StepDown.argv("/usr/local/bin/ennead"));
-        match LocalHost::new("this node").run_ok(&command.deadline(COMMAND_MAX)).await {
+        match tasks.world.run(&command.deadline(COMMAND_MAX)).await {
             Ok(_) => fault.is_handled = true,
             Err(error) => tracing::warn!(%error, "a cache's primary stays on this bad network"),
         }

@@ -4,7 +4,7 @@
 //! with its open connections, is kept until the token changes.
 
 use std::ops::ControlFlow;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
@@ -14,11 +14,11 @@ use ennead_hcloud::error::Retry;
 use ennead_hcloud::types::{Action, Server};
 use ennead_hcloud::{Client, CloudError, RetryPolicy};
 use ennead_host::clock::{self, Stopwatch};
-use ennead_host::files;
 use ennead_model::NodeName;
 use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::problem::chain;
+use crate::world::World;
 
 /// Timeout for connecting to the cloud. Once a power-off has begun to connect, it is sent within
 /// this time, or never. Estimate: ten round trips to another continent.
@@ -49,12 +49,10 @@ const RETRY_ROOM: Duration = Duration::from_millis(1_200);
 /// The refusal of a fence's first attempt if the check of the server gets no answer.
 const UNANSWERED: &str = "the cloud did not show the server";
 
-/// Permission bits of all users except the owner and the group.
-const OTHERS: u32 = 0o007;
-
 /// The cloud's API.
 #[derive(Debug)]
 pub(crate) struct Cloud {
+    world: Arc<dyn World>,
     endpoint: String,
     token: Utf8PathBuf,
     /// The platform's servers that the guard knows, with their names.
@@ -83,6 +81,7 @@ impl LastTime {
 impl Cloud {
     /// Prepares the client; nothing is sent yet. `answer_max` is the timeout for a request.
     pub(crate) fn new(
+        world: Arc<dyn World>,
         endpoint: String,
         token: Utf8PathBuf,
         servers: Vec<(ServerId, NodeName)>,
@@ -96,6 +95,7 @@ impl Cloud {
             ..RetryPolicy::default()
         };
         Self {
+            world,
             endpoint,
             token,
             servers,
@@ -277,9 +277,7 @@ impl Cloud {
     }
 
     async fn client(&self) -> Result<Client, String> {
-        let path = self.token.clone();
-        let read = tokio::task::spawn_blocking(move || read_token(&path));
-        let token = read.await.map_err(|error| error.to_string())??;
+        let token = self.world.cloud_token(&self.token).await?;
 
         let mut cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((old, client)) = cached.as_ref()
@@ -288,30 +286,10 @@ impl Cloud {
             return Ok(client.clone());
         }
 
-        let client = Client::new(&self.endpoint, &token, self.policy);
-        let client = client.map_err(|error| chain(&error))?;
+        let client = self.world.cloud(&self.endpoint, &token, self.policy)?;
         *cached = Some((token, client.clone()));
         Ok(client)
     }
-}
-
-/// Reads the token.
-///
-/// # Errors
-/// Why the token cannot be used, and what to do, on one line.
-pub(crate) fn read_token(path: &Utf8PathBuf) -> Result<SecretString, String> {
-    let missing = || format!("{path} does not exist: write the cloud's token into it, mode 0600");
-    let facts = files::facts(path).map_err(|error| chain(&error))?.ok_or_else(missing)?;
-    if facts.mode & OTHERS != 0 {
-        let mode = facts.mode;
-        return Err(format!(
-            "{path} has mode {mode:04o}, so others can read the token: run `chmod 0600 {path}` on \
-             the node"
-        ));
-    }
-
-    let text = files::read_text(path).map_err(|error| chain(&error))?.ok_or_else(missing)?;
-    Ok(SecretString::from(text.trim().to_owned()))
 }
 
 pub(crate) fn status_of(server: &Server) -> ServerStatus {

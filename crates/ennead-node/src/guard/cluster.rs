@@ -16,8 +16,8 @@ use ennead_guard::{Holder, Intent, LeaseId};
 use ennead_model::NodeName;
 use serde_json::Value;
 
-use super::etcd::{Keys, Kv, Part, Txn, TxnAnswer};
 use super::keys::KeyNames;
+use crate::etcd::{Keys, Kv, Part, Txn, TxnAnswer};
 
 // The position of each part in `read_txn` and in its answer.
 const PATRONI_LEADER: usize = 0;

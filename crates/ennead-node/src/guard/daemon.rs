@@ -8,7 +8,6 @@ use ennead_guard::disk_stall::Wal;
 use ennead_guard::message::Command;
 use ennead_guard::votes::Vote;
 use ennead_guard::{Event, Evidence, Guard, Request};
-use ennead_host::clock::now;
 use ennead_model::NodeName;
 
 use super::cluster::Reading;
@@ -132,12 +131,12 @@ impl Daemon {
         let (networks, disks) =
             (heartbeats.bad_networks(LASTING_MS), heartbeats.stalled_disks(now_ms));
         let view = self.guard.view(now_ms);
-        let status = Status::new(now(), &self.tasks.config.node, view);
+        let status = Status::new(self.tasks.world.now(), &self.tasks.config.node, view);
         Status {
             problem: self.problem.clone(),
             evidence: self.evidence.clone(),
             bad_network: heartbeats.bad_networks(0),
-            half_dead: self.recent.update(now_ms, networks, disks),
+            half_dead: self.recent.update(&self.tasks.world, now_ms, networks, disks),
             ..status
         }
     }

@@ -12,13 +12,13 @@ use ennead_components::ComponentAction as _;
 use ennead_components::kubernetes::{self, API_PORT, kubectl};
 use ennead_guard::message::ServerStatus;
 use ennead_host::clock::pause_for;
-use ennead_host::{Command, Host as _, LocalHost};
+use ennead_host::{Command, HostError};
 use ennead_model::NodeName;
 use futures::future::join_all;
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use super::tasks::Tasks;
+use crate::world::World;
 
 /// Port of kube-proxy's health check. A refused connection counts as an answer too, because it
 /// shows that the node is alive.
@@ -46,14 +46,16 @@ pub(crate) async fn watch(tasks: Arc<Tasks>) {
 
 async fn watch_one(tasks: &Tasks, worker: &NodeName) {
     let Some(config) = tasks.config.workers.get(worker) else { return };
+    let world = &*tasks.world;
+    let (address, own_address) = (config.address.to_string(), tasks.config.address.to_string());
     let mut missed = 0_u32;
     // Unknown at first: another guard, or this one before a restart, may have set the taint.
     let mut is_tainted = None;
 
     loop {
-        let connected = timeout(INTERVAL, TcpStream::connect((config.address, PORT))).await;
+        let connected = timeout(INTERVAL, world.connect(&address, PORT)).await;
         let answers = match connected {
-            Ok(Ok(_)) => true,
+            Ok(Ok(())) => true,
             Ok(Err(error)) => error.kind() == std::io::ErrorKind::ConnectionRefused,
             Err(_) => false,
         };
@@ -68,8 +70,8 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
         if (answers || is_off) && is_tainted != Some(is_off) {
             // Check that the API server listens. Otherwise, after a boot, `kubectl` would run
             // repeatedly with the guard's priority.
-            let api = timeout(INTERVAL, TcpStream::connect((tasks.config.address, API_PORT)));
-            if matches!(api.await, Ok(Ok(_))) && taint(worker, is_off).await {
+            let api = timeout(INTERVAL, world.connect(&own_address, API_PORT));
+            if matches!(api.await, Ok(Ok(()))) && taint(world, worker, is_off).await {
                 is_tainted = Some(is_off);
             } else {
                 pause_for(RETRY).await;
@@ -84,7 +86,7 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
 }
 
 /// Sets or removes the taint. Returns false if the caller must retry.
-async fn taint(worker: &NodeName, is_off: bool) -> bool {
+async fn taint(world: &dyn World, worker: &NodeName, is_off: bool) -> bool {
     let taint =
         if is_off { format!("{TAINT}=nodeshutdown:NoExecute") } else { format!("{TAINT}-") };
     let mut command = kubectl().args(["taint", "nodes", worker.as_str(), &taint, "--overwrite"]);
@@ -93,21 +95,16 @@ async fn taint(worker: &NodeName, is_off: bool) -> bool {
         command = Command::new("nice").args(["-n", "20"]).arg(command.program).args(command.args);
     }
 
-    let result = LocalHost::new("this node").run(&command.deadline(COMMAND_MAX)).await;
-    match result {
-        Ok(output) if output.success() => {
+    match world.run(&command.deadline(COMMAND_MAX)).await {
+        Ok(_) => {
             tracing::info!(%worker, is_off, "updated the taint of the worker");
             if !is_off {
-                spread_soon().await;
+                spread_soon(world).await;
             }
             true
         }
         // The taint was not set.
-        Ok(output) if !is_off && output.stderr_tail().contains("not found") => true,
-        Ok(output) => {
-            tracing::warn!(%worker, is_off, "kubectl taint: {}", output.stderr_tail());
-            false
-        }
+        Err(HostError::Status { stderr, .. }) if !is_off && stderr.contains("not found") => true,
         Err(error) => {
             tracing::warn!(%worker, is_off, %error, "kubectl taint");
             false
@@ -117,14 +114,14 @@ async fn taint(worker: &NodeName, is_off: bool) -> bool {
 
 /// Spreads replicas once a worker that is back has had time to become ready. Until then, all
 /// replicas of an application may be on one node. If this fails, a timer does it ten minutes later.
-async fn spread_soon() {
+async fn spread_soon(world: &dyn World) {
     let later = Command::new("systemd-run").args([
         "--collect",
         "--on-active=30s",
         "--timer-property=AccuracySec=1s",
     ]);
     let spread = later.args(kubernetes::Action::SpreadNow.argv("/usr/local/bin/ennead"));
-    if let Err(error) = LocalHost::new("this node").run_ok(&spread.deadline(COMMAND_MAX)).await {
+    if let Err(error) = world.run(&spread.deadline(COMMAND_MAX)).await {
         tracing::warn!(%error, "replicas are not spread yet");
     }
 }

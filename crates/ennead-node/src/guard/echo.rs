@@ -9,6 +9,7 @@ use std::hash::{BuildHasher as _, Hasher as _};
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use async_trait::async_trait;
 use tokio::net::UdpSocket;
 
 /// Length of a request in bytes.
@@ -16,6 +17,29 @@ const NONCE: usize = 8;
 
 /// The last byte of an answer.
 const MARK: u8 = b'!';
+
+/// Takes a datagram from an address.
+pub(crate) type Receive<'a> = &'a (dyn Fn(SocketAddr, &[u8]) + Sync);
+
+/// A guard's UDP port: a real one, or that of a simulation.
+#[async_trait]
+pub(crate) trait Port: Send + Sync {
+    async fn send(&self, bytes: &[u8], to: SocketAddrV4) -> std::io::Result<()>;
+
+    /// Like [`answer`].
+    async fn serve(&self, other: Receive<'_>) -> std::io::Result<()>;
+}
+
+#[async_trait]
+impl Port for UdpSocket {
+    async fn send(&self, bytes: &[u8], to: SocketAddrV4) -> std::io::Result<()> {
+        self.send_to(bytes, to).await.map(drop)
+    }
+
+    async fn serve(&self, other: Receive<'_>) -> std::io::Result<()> {
+        answer(self, other).await
+    }
+}
 
 /// Answers echo requests until the future is dropped. `other` gets all other datagrams.
 ///

@@ -8,7 +8,7 @@
 use ennead_guard::{LeaseId, Term};
 
 use super::cluster::Elected;
-use super::etcd::Renewal;
+use crate::etcd::Renewal;
 
 /// The next request for the lease.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -14,9 +14,9 @@ use ennead_model::NodeName;
 use tokio::sync::Notify;
 use tokio::task::JoinSet;
 
-use super::etcd::Keys;
-use super::haproxy;
 use super::tasks::Tasks;
+use crate::etcd::Keys;
+use crate::haproxy::Haproxy;
 
 /// Pause after a failed read.
 const RETRY: Duration = Duration::from_millis(250);
@@ -72,16 +72,17 @@ async fn act(tasks: &Arc<Tasks>, changed: &Notify) {
 
 async fn send_writes_to(tasks: Arc<Tasks>, primary: NodeName) {
     let Some(socket) = &tasks.config.balancer_socket else { return };
+    let haproxy = Haproxy::at(&*tasks.world, socket);
     let switched = async {
         let members = tasks.config.databases.keys();
-        haproxy::stop_other_writes(socket, &primary, members).await.map_err(|it| it.to_string())?;
+        haproxy.stop_other_writes(&primary, members).await.map_err(|it| it.to_string())?;
 
         let promoted = wait_until(PROMOTION_MAX, PROMOTION_PAUSE, || async {
             let takes_writes = tasks.prober.takes_writes(&primary).await;
             if takes_writes { Ok(()) } else { Err("it takes no writes yet".to_owned()) }
         });
         promoted.await.map_err(|it| it.to_string())?;
-        haproxy::send_writes_to(socket, &primary).await.map_err(|it| it.to_string())
+        haproxy.send_writes_to(&primary).await.map_err(|it| it.to_string())
     };
 
     match switched.await {

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use ennead_host::clock::pause_for;
 
-use super::etcd::EtcdError;
 use super::tasks::Tasks;
+use crate::etcd::EtcdError;
 
 /// Interval between checks. Usually, a check is one request to the node's own member.
 const INTERVAL: Duration = Duration::from_secs(3);

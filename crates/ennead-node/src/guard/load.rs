@@ -5,8 +5,6 @@ use ennead_guard::config::{CONFIG_VERSION, Config};
 use ennead_host::{HostError, files};
 use thiserror::Error;
 
-use super::etcd::TlsFiles;
-
 /// Why a guard cannot start.
 #[derive(Debug, Error)]
 pub enum GuardError {
@@ -72,15 +70,6 @@ pub fn load(path: &Utf8Path) -> Result<Config, GuardError> {
         )));
     }
     Ok(config)
-}
-
-/// Reads the certificates for etcd.
-pub(crate) fn certificates(config: &Config) -> Result<TlsFiles, GuardError> {
-    let read = |path: &Utf8Path| {
-        files::read(path)?.ok_or_else(|| GuardError::Missing { path: path.to_string() })
-    };
-    let etcd = &config.etcd;
-    Ok(TlsFiles { ca: read(&etcd.ca)?, cert: read(&etcd.cert)?, key: read(&etcd.key)? })
 }
 
 #[cfg(test)]

@@ -34,15 +34,13 @@
 //! applications.
 
 mod cache;
-pub(crate) mod cloud;
+mod cloud;
 mod cluster;
 mod daemon;
 mod dead_workers;
 mod echo;
 mod election;
-pub(crate) mod etcd;
 mod follow_primary;
-pub(crate) mod haproxy;
 mod heartbeats;
 mod keys;
 mod leader;
@@ -65,3 +63,9 @@ pub use load::{GuardError, load};
 pub use run::{forget_acts, hold, run};
 pub(crate) use status::bad_networks;
 pub use status::{STATUS_FILE, read as read_status};
+#[cfg(test)]
+pub(crate) use {
+    echo::{Port, Receive},
+    reach::Probes,
+    run::{Surroundings, run_in},
+};

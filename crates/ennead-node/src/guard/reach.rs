@@ -12,6 +12,7 @@ use std::net::Ipv4Addr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use ennead_guard::config::Config;
 use ennead_guard::detect::Reach;
 use ennead_model::NodeName;
@@ -22,11 +23,23 @@ use super::echo::Asker;
 /// How long Patroni may take to report its role.
 const ROLE_MAX: Duration = Duration::from_secs(2);
 
+/// The single questions to a node: real ones, or those of a simulation.
+#[async_trait]
+pub(crate) trait Probes: std::fmt::Debug + Send + Sync {
+    /// Returns whether its guard sends an echo. The caller must set a timeout.
+    async fn echo(&self, node: Ipv4Addr) -> bool;
+
+    /// Returns whether Patroni or the kernel answers. The caller must set a timeout.
+    async fn ask_patroni(&self, node: Ipv4Addr) -> bool;
+
+    /// Returns whether Patroni says in time that PostgreSQL takes writes.
+    async fn takes_writes(&self, node: Ipv4Addr) -> bool;
+}
+
 /// All nodes that are probed.
 #[derive(Debug)]
 pub(crate) struct Prober {
-    asker: Asker,
-    http: reqwest::Client,
+    probes: Box<dyn Probes>,
     wait: Duration,
     targets: BTreeMap<NodeName, Target>,
 }
@@ -34,44 +47,23 @@ pub(crate) struct Prober {
 #[derive(Debug)]
 struct Target {
     address: Ipv4Addr,
-    /// Patroni's REST API, without a path.
-    url: String,
     runs_guard: bool,
     missed: AtomicBool,
 }
 
 impl Prober {
     /// Prepares the probes; nothing is sent yet.
-    ///
-    /// # Errors
-    /// The problem with TLS on this machine.
-    pub(crate) fn new(config: &Config) -> Result<Self, reqwest::Error> {
-        // It fails only if the provider is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
-
-        let wait = Duration::from_millis(config.timing.probe_every_ms);
-        let http = reqwest::Client::builder()
-            // Any answer counts, and no secrets are sent, so the certificate does not matter.
-            .tls_danger_accept_invalid_certs(true)
-            .no_proxy()
-            .http1_only()
-            .redirect(reqwest::redirect::Policy::none())
-            .local_address(std::net::IpAddr::V4(config.address))
-            .timeout(wait)
-            .build()?;
-
+    pub(crate) fn new(config: &Config, probes: Box<dyn Probes>) -> Self {
         let target = |(node, database): (&NodeName, &ennead_guard::config::Database)| {
-            let url = format!("https://{}:{}", database.address, config.rest_port);
             let target = Target {
                 address: database.address,
-                url,
                 runs_guard: config.vantages.contains_key(node),
                 missed: AtomicBool::new(false),
             };
             (node.clone(), target)
         };
         let targets = config.databases.iter().map(target).collect();
-        Ok(Self { asker: Asker::new(config.address, config.echo_port), http, wait, targets })
+        Self { probes, wait: Duration::from_millis(config.timing.probe_every_ms), targets }
     }
 
     /// Probes a node; takes at most `probe_every_ms`.
@@ -104,26 +96,75 @@ impl Prober {
     /// PostgreSQL is still in recovery.
     pub(crate) async fn takes_writes(&self, node: &NodeName) -> bool {
         let Some(target) = self.targets.get(node) else { return false };
+        self.probes.takes_writes(target.address).await
+    }
+
+    async fn echo(&self, target: &Target) -> bool {
+        timeout(self.wait, self.probes.echo(target.address)).await == Ok(true)
+    }
+
+    async fn rest(&self, target: &Target) -> bool {
+        timeout(self.wait, self.probes.ask_patroni(target.address)).await == Ok(true)
+    }
+}
+
+/// Probes over the real network.
+#[derive(Debug)]
+pub(crate) struct RealProbes {
+    asker: Asker,
+    http: reqwest::Client,
+    rest_port: u16,
+}
+
+impl RealProbes {
+    /// # Errors
+    /// The problem with TLS on this machine.
+    pub(crate) fn new(config: &Config) -> Result<Self, reqwest::Error> {
+        // It fails only if the provider is already installed.
+        let _ = rustls::crypto::ring::default_provider().install_default();
+
+        let wait = Duration::from_millis(config.timing.probe_every_ms);
+        let http = reqwest::Client::builder()
+            // Any answer counts, and no secrets are sent, so the certificate does not matter.
+            .tls_danger_accept_invalid_certs(true)
+            .no_proxy()
+            .http1_only()
+            .redirect(reqwest::redirect::Policy::none())
+            .local_address(std::net::IpAddr::V4(config.address))
+            .timeout(wait)
+            .build()?;
+
+        let asker = Asker::new(config.address, config.echo_port);
+        Ok(Self { asker, http, rest_port: config.rest_port })
+    }
+
+    fn get(&self, node: Ipv4Addr, path: &str) -> reqwest::RequestBuilder {
+        self.http.get(format!("https://{node}:{}{path}", self.rest_port))
+    }
+}
+
+#[async_trait]
+impl Probes for RealProbes {
+    async fn echo(&self, node: Ipv4Addr) -> bool {
+        self.asker.ask(node).await.is_ok()
+    }
+
+    async fn ask_patroni(&self, node: Ipv4Addr) -> bool {
+        match self.get(node, "/liveness").send().await {
+            Ok(_) => true,
+            Err(error) => is_living_kernel(&error),
+        }
+    }
+
+    async fn takes_writes(&self, node: Ipv4Addr) -> bool {
         // Longer than a probe: a new connection to another site takes several round trips.
-        let request = self.http.get(format!("{}/primary", target.url)).timeout(ROLE_MAX);
+        let request = self.get(node, "/primary").timeout(ROLE_MAX);
         let Ok(answer) = request.send().await else { return false };
 
         let has_lock = answer.status().is_success();
         let body = answer.bytes().await.unwrap_or_default();
         let state: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
         has_lock && state["role"] == "primary"
-    }
-
-    async fn echo(&self, target: &Target) -> bool {
-        matches!(timeout(self.wait, self.asker.ask(target.address)).await, Ok(Ok(())))
-    }
-
-    async fn rest(&self, target: &Target) -> bool {
-        match timeout(self.wait, self.http.get(format!("{}/liveness", target.url)).send()).await {
-            Ok(Ok(_)) => true,
-            Ok(Err(error)) => is_living_kernel(&error),
-            Err(_) => false,
-        }
     }
 }
 
@@ -163,7 +204,7 @@ mod tests {
 
     fn prober(echo_port: u16, rest_port: u16, guards: &[&str]) -> Prober {
         let config = testing::config(&[(NODE, 1)], guards, echo_port, rest_port);
-        Prober::new(&config).unwrap()
+        Prober::new(&config, Box::new(RealProbes::new(&config).unwrap()))
     }
 
     async fn probe(prober: &Prober) -> Reach {

@@ -5,7 +5,7 @@ use ennead_guard::fence::ReactionOrder;
 use ennead_model::NodeName;
 use serde::{Deserialize, Serialize};
 
-use super::etcd::Kv;
+use crate::etcd::Kv;
 
 /// Seconds for which a reaction waits for its guard. After that, regular checks have noticed the
 /// death.

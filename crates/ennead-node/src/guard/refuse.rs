@@ -16,7 +16,9 @@
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
-use ennead_host::{Command, Host as _, HostError, LocalHost};
+use ennead_host::{Command, HostError};
+
+use crate::world::World;
 
 /// How long connections are refused, in seconds: longer than a takeover, shorter than a server's
 /// boot. An estimate.
@@ -30,21 +32,23 @@ const COMMAND_MAX: Duration = Duration::from_secs(2);
 ///
 /// # Errors
 /// [`HostError`] of `nft` or `ss`.
-pub(crate) async fn refuse(dead: Ipv4Addr) -> Result<(), HostError> {
-    let host = LocalHost::new("this node");
+pub(crate) async fn refuse(world: &dyn World, dead: Ipv4Addr) -> Result<(), HostError> {
     let table = Command::new("nft").args(["-f", "-"]).stdin(script(dead)).deadline(COMMAND_MAX);
-    host.run_ok(&table).await?;
+    world.run(&table).await?;
 
     let dead = dead.to_string();
     let kill = ["--kill", "--no-header", "--tcp", "dst", dead.as_str()];
-    host.run_ok(&Command::new("ss").args(kill).deadline(COMMAND_MAX)).await.map(drop)
+    world.run(&Command::new("ss").args(kill).deadline(COMMAND_MAX)).await.map(drop)
 }
 
 /// Closes this node's connections to clients, so that they reconnect.
 ///
 /// # Errors
 /// [`HostError`] of `ss`.
-pub(crate) async fn disconnect(clients: &[SocketAddrV4]) -> Result<(), HostError> {
+pub(crate) async fn disconnect(
+    world: &dyn World,
+    clients: &[SocketAddrV4],
+) -> Result<(), HostError> {
     if clients.is_empty() {
         return Ok(());
     }
@@ -52,7 +56,7 @@ pub(crate) async fn disconnect(clients: &[SocketAddrV4]) -> Result<(), HostError
     let filter: Vec<_> = clients.iter().map(|client| format!("dst {client}")).collect();
     let kill = Command::new("ss").args(["--kill", "--no-header", "--tcp", "--filter", "-"]);
     let kill = kill.stdin(filter.join(" or ")).deadline(COMMAND_MAX);
-    LocalHost::new("this node").run_ok(&kill).await.map(drop)
+    world.run(&kill).await.map(drop)
 }
 
 /// Returns one transaction that creates the table and adds the address.

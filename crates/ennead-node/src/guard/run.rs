@@ -16,18 +16,21 @@ use ennead_host::files;
 use ennead_model::{ComponentName, components};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
+use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::cloud::Cloud;
 use super::daemon::Daemon;
-use super::etcd::{Etcd, EtcdError};
+use super::echo::Port;
 use super::keys::KeyNames;
-use super::load::{GuardError, certificates};
-use super::reach::Prober;
+use super::load::GuardError;
+use super::reach::{Prober, Probes, RealProbes};
 use super::store::Store;
 use super::tasks::{TaskEvent, Tasks};
-use super::{dead_workers, echo, follow_primary, heartbeats, leader, switchover, volumes};
+use super::{cache, dead_workers, follow_primary, heartbeats, leader, switchover, volumes};
+use crate::etcd::{Etcd, EtcdError, TlsFiles};
 use crate::notify;
+use crate::world::{RealWorld, World};
 use sd_notify::NotifyState;
 
 /// The component that reacts to a fence by marking the dead node's servers as down.
@@ -58,20 +61,56 @@ pub async fn run(
         files::make_directory(dir)?;
     }
 
-    let echoes = listen(&config).await?;
+    let probes = RealProbes::new(&config)
+        .map_err(|error| GuardError::Tls { why: crate::problem::chain(&error) })?;
+    let surroundings = Surroundings {
+        world: Arc::new(RealWorld),
+        port: Box::new(listen(&config).await?),
+        etcd: connect(&config)?,
+        probes: Box::new(probes),
+    };
+    run_in(surroundings, config, status, stop).await
+}
+
+/// Everything outside its process that a guard uses.
+pub(crate) struct Surroundings {
+    pub(crate) world: Arc<dyn World>,
+    pub(crate) port: Box<dyn Port>,
+    pub(crate) etcd: Etcd,
+    pub(crate) probes: Box<dyn Probes>,
+}
+
+/// Like [`run`], in any surroundings.
+pub(crate) async fn run_in(
+    surroundings: Surroundings,
+    config: Config,
+    status: &Utf8Path,
+    stop: impl Future<Output = ()>,
+) -> Result<(), GuardError> {
+    let Surroundings { world, port, etcd, probes } = surroundings;
     let (sender, events) = mpsc::unbounded_channel();
     let guard = guard(&config);
-    let tasks = Arc::new(tasks(config, sender)?);
+    let tasks = Arc::new(Tasks {
+        store: Arc::new(store(&config, etcd)),
+        cloud: cloud(&config, Arc::clone(&world)),
+        prober: Prober::new(&config, probes),
+        heartbeats: Heartbeats::new(config.node.clone()).into(),
+        clock: Stopwatch::start(),
+        world,
+        config,
+        sender,
+    });
 
-    let answering = tokio::spawn(serve(Arc::clone(&tasks), echoes));
-    let switching = tokio::spawn(switchover::watch(Arc::clone(&tasks)));
-    let workers = tokio::spawn(dead_workers::watch(Arc::clone(&tasks)));
-    let cache = tokio::spawn(super::cache::watch(tasks.config.node.clone()));
-    let volumes = tokio::spawn(volumes::watch(Arc::clone(&tasks)));
-    let leader = tokio::spawn(leader::keep_apart(Arc::clone(&tasks)));
-    let following = tokio::spawn(follow_primary::follow(Arc::clone(&tasks)));
+    let mut loops = JoinSet::new();
+    loops.spawn(serve(Arc::clone(&tasks), port));
+    loops.spawn(switchover::watch(Arc::clone(&tasks)));
+    loops.spawn(dead_workers::watch(Arc::clone(&tasks)));
+    loops.spawn(cache::watch(Arc::clone(&tasks)));
+    loops.spawn(volumes::watch(Arc::clone(&tasks)));
+    loops.spawn(leader::keep_apart(Arc::clone(&tasks)));
+    loops.spawn(follow_primary::follow(Arc::clone(&tasks)));
     let warming = Arc::clone(&tasks);
-    let warming = tokio::spawn(async move { warming.cloud.keep_warm().await });
+    loops.spawn(async move { warming.cloud.keep_warm().await });
 
     let mut daemon = Daemon::new(Arc::clone(&tasks), guard);
     notify(NotifyState::Ready);
@@ -79,9 +118,7 @@ pub async fn run(
     run_loop(&mut daemon, events, &tasks, status, stop).await;
 
     notify(NotifyState::Stopping);
-    for task in [answering, switching, workers, cache, volumes, leader, following, warming] {
-        task.abort();
-    }
+    loops.abort_all();
     if let Some(lease) = daemon.lease() {
         let revoked = timeout(REVOKE_MAX, tasks.store.etcd.revoke(lease)).await;
         if !matches!(revoked, Ok(Ok(()))) {
@@ -93,14 +130,14 @@ pub async fn run(
 
 /// Resets the count of fences in the last ten minutes. Use it when their cause is known.
 pub async fn forget_acts(config: &Config) -> Result<(), GuardError> {
-    let store = store(config)?;
+    let store = store(config, connect(config)?);
     until_written(|| store.forget_acts()).await
 }
 
 /// Keeps all guards from fencing for some seconds, or with 0, ends that. Maintenance that people
 /// have declared stays.
 pub async fn hold(config: &Config, seconds: u32) -> Result<(), GuardError> {
-    let store = store(config)?;
+    let store = store(config, connect(config)?);
     until_written(|| store.hold(seconds)).await
 }
 
@@ -130,33 +167,29 @@ async fn run_loop(
     let mut stop = std::pin::pin!(stop);
     loop {
         tokio::select! {
+            // Answers that have arrived count before the time that has passed.
+            biased;
             () = &mut stop => return,
             Some(event) = events.recv() => daemon.take(event),
             _ = ticks.tick() => daemon.tick(),
             _ = seconds.tick() => {
                 notify(NotifyState::Watchdog);
-                let file = daemon.status();
-                let path = status.to_owned();
-                tokio::task::spawn_blocking(move || {
-                    if let Err(error) = file.write(&path) {
-                        tracing::warn!(%error, "the status was not written");
-                    }
-                });
+                tasks.world.write_in_background(status, daemon.status().text());
             }
         }
     }
 }
 
 /// Answers echoes and exchanges heartbeats. Never returns.
-async fn serve(tasks: Arc<Tasks>, socket: UdpSocket) {
+async fn serve(tasks: Arc<Tasks>, port: Box<dyn Port>) {
     let answering = async {
         let receive = |from, bytes: &[u8]| heartbeats::receive(&tasks, from, bytes);
-        while let Err(error) = echo::answer(&socket, receive).await {
+        while let Err(error) = port.serve(&receive).await {
             tracing::warn!(%error, "echo requests are not answered for a moment");
             pause_for(STATUS_EVERY).await;
         }
     };
-    tokio::join!(answering, heartbeats::send(&tasks, &socket));
+    tokio::join!(answering, heartbeats::send(&tasks, &*port));
 }
 
 async fn listen(config: &Config) -> Result<UdpSocket, GuardError> {
@@ -195,22 +228,19 @@ fn guard(config: &Config) -> Guard {
     Guard::new(Arc::new(settings), reactions.into())
 }
 
-fn tasks(config: Config, sender: mpsc::UnboundedSender<TaskEvent>) -> Result<Tasks, GuardError> {
-    let store = Arc::new(store(&config)?);
-    let endpoint = config.cloud.endpoint.clone();
-    let token = config.cloud.token.clone();
+fn cloud(config: &Config, world: Arc<dyn World>) -> Cloud {
+    let (endpoint, token) = (config.cloud.endpoint.clone(), config.cloud.token.clone());
     let servers = config.databases.iter().map(|(name, it)| (it.server, name.clone())).collect();
-    let cloud = Cloud::new(endpoint, token, servers, Duration::from_millis(config.timing.api_ms));
-    let prober = Prober::new(&config)
-        .map_err(|error| GuardError::Tls { why: crate::problem::chain(&error) })?;
-    let heartbeats = Heartbeats::new(config.node.clone()).into();
-    Ok(Tasks { config, store, cloud, prober, clock: Stopwatch::start(), sender, heartbeats })
+    Cloud::new(world, endpoint, token, servers, Duration::from_millis(config.timing.api_ms))
 }
 
-fn store(config: &Config) -> Result<Store, GuardError> {
-    let tls = certificates(config)?;
+fn connect(config: &Config) -> Result<Etcd, GuardError> {
+    let failed = |why| GuardError::Tls { why };
+    let tls = TlsFiles::read(&config.etcd).map_err(failed)?;
     let etcd_max = Duration::from_millis(config.timing.etcd_ms);
-    let etcd =
-        Etcd::new(&config.etcd.endpoints, &tls, etcd_max).map_err(|why| GuardError::Tls { why })?;
-    Ok(Store { etcd, keys: KeyNames::new(&config.scope), own: config.node.clone() })
+    Etcd::new(&config.etcd.endpoints, &tls, etcd_max).map_err(failed)
+}
+
+fn store(config: &Config, etcd: Etcd) -> Store {
+    Store { etcd, keys: KeyNames::new(&config.scope), own: config.node.clone() }
 }

@@ -1,16 +1,19 @@
 //! The guard's status, in a file that is replaced every second.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use camino::Utf8Path;
 use ennead_components::guard::Fault;
 use ennead_guard::View;
 use ennead_guard::detect::Verdict;
 use ennead_guard::may_fence::Refusal;
-use ennead_host::{Command, Host as _, HostError, LocalHost, clock, files};
+use ennead_host::{Command, HostError, files};
 use ennead_model::NodeName;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+
+use crate::world::World;
 
 /// Path of the file.
 pub const STATUS_FILE: &str = "/run/ennead/guard.json";
@@ -64,6 +67,7 @@ impl Recent {
     /// Takes the nodes that have each fault now, and returns all recent faults.
     pub(super) fn update(
         &mut self,
+        world: &Arc<dyn World>,
         now_ms: u64,
         networks: BTreeSet<NodeName>,
         disks: BTreeSet<NodeName>,
@@ -72,7 +76,7 @@ impl Recent {
             for node in nodes {
                 if self.0.insert((node.clone(), fault), now_ms).is_none() {
                     tracing::warn!("{node} {fault}");
-                    tokio::spawn(collect_metrics());
+                    tokio::spawn(collect_metrics(Arc::clone(world)));
                 }
             }
         }
@@ -82,16 +86,23 @@ impl Recent {
 }
 
 /// Otherwise, the alert would wait up to two minutes for the timer.
-async fn collect_metrics() {
+async fn collect_metrics(world: Arc<dyn World>) {
     let start = Command::new("systemctl").args(["start", "--no-block", "ennead-metrics.service"]);
     // A platform without monitoring lacks the unit.
-    let _ = LocalHost::new("this node").run(&start).await;
+    let _ = world.run(&start).await;
 }
 
 /// Returns the nodes whose own network is bad, as this node's guard sees them, if it has one.
-pub(crate) fn bad_networks() -> BTreeSet<NodeName> {
-    let Ok((text, true)) = read(STATUS_FILE.into(), clock::now()) else { return BTreeSet::new() };
-    serde_json::from_str::<Status>(&text).map(|it| it.bad_network).unwrap_or_default()
+pub(crate) fn bad_networks(world: &dyn World) -> BTreeSet<NodeName> {
+    let text = world.read(STATUS_FILE.into()).unwrap_or_default();
+    match serde_json::from_str::<Status>(&text) {
+        Ok(status) if is_recent(status.at, world.now()) => status.bad_network,
+        _ => BTreeSet::new(),
+    }
+}
+
+fn is_recent(written: Timestamp, now: Timestamp) -> bool {
+    (now.as_second() - written.as_second()).abs() <= AGE_MAX_S
 }
 
 impl Status {
@@ -115,10 +126,9 @@ impl Status {
         }
     }
 
-    /// Writes the file.
-    pub(crate) fn write(&self, path: &Utf8Path) -> Result<(), HostError> {
-        let text = serde_json::to_string(self).unwrap_or_default();
-        files::write(path, text + "\n")
+    /// Returns the text of the file.
+    pub(crate) fn text(&self) -> String {
+        serde_json::to_string(self).unwrap_or_default() + "\n"
     }
 }
 
@@ -138,8 +148,7 @@ struct Written {
 pub fn read(path: &Utf8Path, now: Timestamp) -> Result<(String, bool), HostError> {
     let text = files::read_text(path)?.unwrap_or_default();
     let status: Option<Written> = serde_json::from_str(&text).ok();
-    let is_new = |written: Written| (now.as_second() - written.at.as_second()).abs() <= AGE_MAX_S;
-    Ok((text, status.is_some_and(is_new)))
+    Ok((text, status.is_some_and(|written| is_recent(written.at, now))))
 }
 
 #[cfg(test)]
@@ -163,7 +172,7 @@ mod tests {
             held_back: vec![Refusal::Paused, Refusal::Maintenance],
         };
 
-        Status::new(at(1_000), &node, view).write(&path).unwrap();
+        files::write(&path, Status::new(at(1_000), &node, view).text()).unwrap();
         let (text, is_new) = read(&path, at(1_010)).unwrap();
         assert!(is_new);
         assert!(text.contains("\"phase\":\"watching\"") && text.contains("\"leads\":true"));

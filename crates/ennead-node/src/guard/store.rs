@@ -8,9 +8,9 @@ use ennead_guard::{Holder, Intent, IntentId, LeaseId, Term};
 use ennead_model::NodeName;
 
 use super::cluster::{self, Elected, Reading};
-use super::etcd::{Compare, Etcd, EtcdError, Keys, Kv, Part, Txn, TxnAnswer};
 use super::keys::KeyNames;
 use super::reaction::{PendingReaction, REACTION_S};
+use crate::etcd::{Compare, Etcd, EtcdError, Keys, Kv, Part, Txn, TxnAnswer};
 
 /// The guards' access to etcd.
 #[derive(Debug)]

@@ -14,9 +14,9 @@ use ennead_guard::timing::ACTS_WINDOW_MS;
 use ennead_host::clock::pause_for;
 use ennead_model::NodeName;
 
-use super::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
 use super::store::Store;
 use super::tasks::Tasks;
+use crate::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
 
 /// How often a primary may step down in vain.
 const TRIES_MAX: usize = 3;

@@ -16,12 +16,13 @@ use tokio::sync::mpsc::UnboundedSender;
 
 use super::cloud::Cloud;
 use super::cluster::{Elected, Reading};
-use super::etcd::Renewal;
-use super::haproxy;
 use super::reach::Prober;
 use super::reaction;
 use super::refuse;
 use super::store::{Store, Voting};
+use crate::etcd::Renewal;
+use crate::haproxy::Haproxy;
+use crate::world::World;
 
 /// An event for the task that owns the guard.
 #[derive(Debug)]
@@ -43,6 +44,7 @@ pub(crate) enum TaskEvent {
 /// Everything that the tasks share.
 #[derive(Debug)]
 pub(crate) struct Tasks {
+    pub(crate) world: Arc<dyn World>,
     pub(crate) config: Config,
     pub(crate) store: Arc<Store>,
     pub(crate) cloud: Cloud,
@@ -118,13 +120,14 @@ impl Tasks {
 
         // Only the nodes of an entry have this one.
         let public = Utf8Path::new(PUBLIC_SOCKET);
-        if public.exists() {
+        if self.world.exists(public) {
             self.mark_down_at(public, dead).await;
         }
     }
 
     async fn mark_down_at(&self, socket: &Utf8Path, dead: &NodeName) {
-        match haproxy::mark_down(socket, dead).await {
+        let haproxy = Haproxy::at(&*self.world, socket);
+        match haproxy.mark_down(dead).await {
             Ok(servers) => tracing::info!(%dead, ?servers, "marked down at the load balancer"),
             Err(error) => {
                 return tracing::warn!(%dead, %error, "could not mark its servers as down");
@@ -136,8 +139,8 @@ impl Tasks {
         }
 
         let disconnected = async {
-            let clients = haproxy::clients_of(socket, dead).await.map_err(|it| it.to_string())?;
-            refuse::disconnect(&clients).await.map_err(|it| it.to_string())
+            let clients = haproxy.clients_of(dead).await.map_err(|it| it.to_string())?;
+            refuse::disconnect(&*self.world, &clients).await.map_err(|it| it.to_string())
         };
         if let Err(error) = disconnected.await {
             tracing::warn!(%dead, %error, "clients that were connecting to it have to wait");
@@ -153,7 +156,7 @@ impl Tasks {
             return tracing::warn!(%dead, "its address is not known here");
         };
 
-        match refuse::refuse(database.address).await {
+        match refuse::refuse(&*self.world, database.address).await {
             Ok(()) => tracing::info!(%dead, "connections to it are refused for a moment"),
             Err(error) => tracing::warn!(%dead, %error, "connections to it are not refused"),
         }

@@ -83,10 +83,10 @@ async fn a_load_balancer_without_a_token_gets_its_own_addresses_and_no_others() 
     let serving = tokio::spawn(async move { serve(&proxy).await });
 
     let proxies = format!("proxies = [\"https://127.0.0.1:1\", \"https://127.0.0.1:{port}\"]");
-    let client = |service: &str, node: &str| {
-        Cloud::new(&ca.config(service, node, &proxies, "http://127.0.0.1:1")).unwrap()
-    };
-    let caller = client("entry", "w");
+    let config =
+        |service: &str, node: &str| ca.config(service, node, &proxies, "http://127.0.0.1:1");
+    let permitted = config("entry", "w");
+    let caller = Cloud::Proxied(&RealWorld, &permitted);
     let started = ennead_host::clock::wait_until(
         Duration::from_secs(20),
         Duration::from_millis(20),
@@ -102,8 +102,9 @@ async fn a_load_balancer_without_a_token_gets_its_own_addresses_and_no_others() 
     let refused = caller.take(other, server).await.unwrap_err();
     assert!(refused.contains("403") && refused.contains("may not hold"), "{refused}");
     // A node that is not a client, and another service on a permitted node.
-    assert!(client("entry", "x").take(own, server).await.unwrap_err().contains("403"));
-    assert!(client("kubelet", "w").take(own, server).await.is_err());
+    let take = async |config| Cloud::Proxied(&RealWorld, &config).take(own, server).await;
+    assert!(take(config("entry", "x")).await.unwrap_err().contains("403"));
+    assert!(take(config("kubelet", "w")).await.is_err());
 
     serving.abort();
     lab.end().await;

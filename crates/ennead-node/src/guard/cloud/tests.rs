@@ -11,6 +11,8 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use super::*;
+use crate::world::RealWorld;
+use ennead_host::files;
 
 /// An API that gives the same answer to every request, or none if it has no status.
 struct Api {
@@ -57,7 +59,11 @@ impl Api {
         let dir = tempfile::tempdir().unwrap();
         let token = Utf8PathBuf::from_path_buf(dir.path().join("token")).unwrap();
         files::write_private(&token, "the-token\n").unwrap();
-        Self { cloud: Cloud::new(endpoint, token, named(&[SERVER]), LIMIT), asked, dir }
+        Self {
+            cloud: Cloud::new(Arc::new(RealWorld), endpoint, token, named(&[SERVER]), LIMIT),
+            asked,
+            dir,
+        }
     }
 
     async fn refusing(status: u16, code: &str) -> Self {
@@ -141,7 +147,13 @@ async fn a_server_is_gone_only_for_a_token_that_sees_another_of_the_platform() {
     let existing = ServerId(server.id);
     let gone = ServerId(existing.0 + 1_000);
     let cloud = |servers: &[ServerId]| {
-        Cloud::new(lab.endpoint.clone(), path.clone(), named(servers), Duration::from_secs(10))
+        Cloud::new(
+            Arc::new(RealWorld),
+            lab.endpoint.clone(),
+            path.clone(),
+            named(servers),
+            Duration::from_secs(10),
+        )
     };
     let left = || Duration::from_secs(20);
 
@@ -151,7 +163,8 @@ async fn a_server_is_gone_only_for_a_token_that_sees_another_of_the_platform() {
 
     let name = |name| NodeName::new(name).unwrap();
     let servers = vec![(gone, name("p")), (existing, name("q"))];
-    let replaced = Cloud::new(lab.endpoint.clone(), path.clone(), servers, LEFT);
+    let replaced =
+        Cloud::new(Arc::new(RealWorld), lab.endpoint.clone(), path.clone(), servers, LEFT);
     assert_eq!(replaced.server(gone).await, None, "another server has its name");
 
     let of_another_project = cloud(&[gone, ServerId(gone.0 + 1)]);
@@ -169,7 +182,7 @@ async fn a_server_is_gone_only_for_a_token_that_sees_another_of_the_platform() {
             (StatusCode::OK, seen.clone())
         }
     }));
-    let cloud = Cloud::new(proxy.await, path, named(&[gone, existing]), LIMIT);
+    let cloud = Cloud::new(Arc::new(RealWorld), proxy.await, path, named(&[gone, existing]), LIMIT);
     assert!(cloud.server(existing).await.is_some());
     assert_eq!(cloud.server(gone).await, None);
 }
@@ -197,7 +210,8 @@ async fn a_request_for_a_locked_server_is_retried() {
     let token = Utf8PathBuf::from_path_buf(dir.path().join("token")).unwrap();
     files::write_private(&token, "the-token\n").unwrap();
 
-    let cloud = Cloud::new(endpoint, token, named(&[SERVER]), Duration::from_secs(10));
+    let cloud =
+        Cloud::new(Arc::new(RealWorld), endpoint, token, named(&[SERVER]), Duration::from_secs(10));
     let answer = fence(&cloud, SERVER).await;
     assert_eq!(answer, ApiAnswer::MaybeOff(ActionId(9)));
 }
@@ -207,7 +221,15 @@ async fn a_server_is_not_fenced_while_it_migrates_nor_right_afterwards() {
     let lab = ennead_lab::lab_in_memory().await.unwrap();
     let (_dir, path, server) = one_server(&lab.endpoint, lab.token.text()).await;
     let server = ServerId(server.id);
-    let cloud = || Cloud::new(lab.endpoint.clone(), path.clone(), named(&[server]), LEFT * 5);
+    let cloud = || {
+        Cloud::new(
+            Arc::new(RealWorld),
+            lab.endpoint.clone(),
+            path.clone(),
+            named(&[server]),
+            LEFT * 5,
+        )
+    };
     let (guard, left) = (cloud(), || Duration::from_secs(20));
     let migrating = ApiAnswer::Refused("the cloud is migrating the server".to_owned());
 
@@ -231,7 +253,13 @@ async fn a_check_that_hangs_delays_the_power_off_by_one_attempt() {
     };
     let api = Api::refusing(500, "x").await;
     let endpoint = serve(Router::new().fallback(answer)).await;
-    let cloud = Cloud::new(endpoint, api.cloud.token.clone(), named(&[SERVER]), LEFT * 5);
+    let cloud = Cloud::new(
+        Arc::new(RealWorld),
+        endpoint,
+        api.cloud.token.clone(),
+        named(&[SERVER]),
+        LEFT * 5,
+    );
 
     assert_eq!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::Refused(UNANSWERED.to_owned()));
     assert_eq!(cloud.power_off(SERVER, || LEFT).await, ApiAnswer::MaybeOff(ActionId(9)));
@@ -249,7 +277,8 @@ async fn late_requests_are_not_sent() {
 async fn an_unreachable_cloud_switches_nothing_off_and_reports_nothing() {
     let api = Api::refusing(500, "x").await;
     let nobody = format!("http://127.0.0.1:{}/v1", super::super::testing::closed_port());
-    let cloud = Cloud::new(nobody, api.cloud.token.clone(), named(&[SERVER]), LIMIT);
+    let cloud =
+        Cloud::new(Arc::new(RealWorld), nobody, api.cloud.token.clone(), named(&[SERVER]), LIMIT);
     assert!(matches!(fence(&cloud, SERVER).await, ApiAnswer::Refused(_)));
     assert_eq!(cloud.server(SERVER).await, None);
     assert_eq!(cloud.action(ActionId(9)).await, ActionState::Unknown);

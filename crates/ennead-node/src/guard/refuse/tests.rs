@@ -1,5 +1,7 @@
 //! The rejection, in a separate network namespace.
 
+use ennead_host::{Host as _, LocalHost};
+
 use super::*;
 
 /// A namespace with a network on which nothing answers. Its own address is 10.9.0.1.
@@ -23,6 +25,10 @@ async fn connect(user: &str, address: &str, script: &str) -> (i32, String) {
 
 #[tokio::test]
 async fn connections_of_services_are_refused_at_once_but_not_the_guards() {
+    let nft = Command::new("unshare").args(["-n", "nft", "list", "tables"]);
+    let works = LocalHost::new("this machine").run_ok(&nft).await.is_ok();
+    assert!(works, "NOT RUN: nft or the right to create a network namespace is missing");
+
     let script = script(Ipv4Addr::new(10, 9, 0, 2));
     let (status, stderr) = connect("65534", "10.9.0.2", &script).await;
     assert_eq!(status, 1, "{stderr}");

@@ -14,10 +14,10 @@ use ennead_host::files;
 use ennead_model::NodeName;
 use tempfile::TempDir;
 
-use super::super::etcd::{Etcd, Keys, Part, TlsFiles, Txn};
 use super::super::keys::KeyNames;
 use super::super::store::Store;
 use super::super::testing::closed_port;
+use crate::etcd::{Etcd, Keys, Part, TlsFiles, Txn};
 
 /// A long timeout, for busy machines.
 pub(crate) const PATIENCE: Duration = Duration::from_mins(1);
@@ -150,6 +150,6 @@ pub(crate) async fn put(store: &Store, key: &str, value: &str, lease: Option<Lea
 pub(crate) async fn all(store: &Store, prefix: &str) -> Vec<(String, String)> {
     let question = Txn::reading(vec![Part::Range(Keys::Prefix(prefix.to_owned()))]);
     let answer = store.etcd.txn(&question).await.unwrap();
-    let pair = |kv: &super::super::etcd::Kv| (kv.key().unwrap(), kv.value().unwrap());
+    let pair = |kv: &crate::etcd::Kv| (kv.key().unwrap(), kv.value().unwrap());
     answer.range(0).unwrap().iter().map(pair).collect()
 }

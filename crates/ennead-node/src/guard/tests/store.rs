@@ -9,10 +9,10 @@ use ennead_host::files;
 use ennead_model::NodeName;
 
 use super::super::cluster::Elected;
-use super::super::etcd::{EtcdError, Keys, Part, Renewal, Txn};
 use super::super::store::Store;
 use super::super::testing::closed_port;
 use super::server::{PATIENCE, Server, put};
+use crate::etcd::{EtcdError, Keys, Part, Renewal, Txn};
 
 async fn elect(store: &Store, ttl_s: u64) -> (LeaseId, Term) {
     let (lease, granted_s) = store.etcd.grant(ttl_s).await.unwrap();
@@ -131,7 +131,7 @@ async fn reads_and_then_writes_avoid_a_frozen_member() {
 
     let question = Txn::reading(vec![Part::Range(Keys::One("k".to_owned()))]);
     let value = async || {
-        etcd.txn(&question).await.unwrap().one(0).unwrap().and_then(super::super::etcd::Kv::value)
+        etcd.txn(&question).await.unwrap().one(0).unwrap().and_then(crate::etcd::Kv::value)
     };
     assert_eq!(value().await.as_deref(), Some("near"));
 

@@ -272,7 +272,7 @@ async fn a_primary_that_freezes_is_fenced_revoked_and_brought_back() {
             .etcd
             .renew(platform.lease)
             .await
-            .is_ok_and(|it| { it == super::super::etcd::Renewal::Gone })
+            .is_ok_and(|it| { it == crate::etcd::Renewal::Gone })
     );
     assert!(!platform.lab.world.server(platform.server).unwrap().is_running);
 

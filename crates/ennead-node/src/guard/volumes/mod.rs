@@ -9,7 +9,7 @@ mod records;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
-use std::net::Ipv4Addr;
+use std::net::SocketAddrV4;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -18,11 +18,9 @@ use ennead_guard::config::Volumes;
 use ennead_host::clock::{Stopwatch, pause_for, timeout};
 use ennead_model::{NodeName, VolumeName};
 use futures::future::{join, join_all};
-use tokio::io::AsyncReadExt as _;
-use tokio::net::TcpStream;
 
 use super::tasks::Tasks;
-use crate::disks::read_json;
+use crate::world::World;
 
 /// Interval between requests to a worker, and timeout for its answer.
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -34,7 +32,6 @@ const QUERY_OFTEN: Duration = Duration::from_secs(4);
 /// Interval between those queries after [`PATIENCE`].
 const QUERY_SELDOM: Duration = Duration::from_mins(1);
 const PATIENCE: Duration = Duration::from_secs(90);
-const ANSWER_BYTES_MAX: u64 = 1 << 16;
 
 /// A worker's answer.
 enum Answer {
@@ -65,7 +62,7 @@ struct Watch<'a> {
 
 /// Watches the volumes, and starts over whenever their list changes. Never returns.
 pub(crate) async fn watch(tasks: Arc<Tasks>) {
-    let current = || read_json::<Volumes>(VOLUMES_PATH).ok().flatten();
+    let current = || serde_json::from_str::<Volumes>(&tasks.world.read(VOLUMES_PATH.into())?).ok();
 
     loop {
         let watched = current();
@@ -81,6 +78,7 @@ pub(crate) async fn watch(tasks: Arc<Tasks>) {
 
         let watch = Watch { tasks: &tasks, volumes, heard: Mutex::default() };
         tokio::select! {
+            biased;
             () = changed => {}
             ((), ()) = join(watch.listen(), watch.rescue_missing()) => {}
         }
@@ -97,7 +95,9 @@ impl Watch<'_> {
         let workers = &self.tasks.config.workers;
         let mut voted = BTreeSet::new();
         loop {
-            let requests = join_all(workers.values().map(|it| ask(it.address, self.volumes.port)));
+            let daemons =
+                workers.values().map(|it| SocketAddrV4::new(it.address, self.volumes.port));
+            let requests = join_all(daemons.map(|daemon| ask(&*self.tasks.world, daemon)));
             let (answers, ()) = tokio::join!(requests, pause_for(INTERVAL));
             let dead = self.note(workers.keys().zip(answers));
 
@@ -178,14 +178,8 @@ impl Watch<'_> {
     }
 }
 
-async fn ask(address: Ipv4Addr, port: u16) -> Answer {
-    let read = async {
-        let mut text = Vec::new();
-        let stream = TcpStream::connect((address, port)).await?;
-        stream.take(ANSWER_BYTES_MAX).read_to_end(&mut text).await.map(|_| text)
-    };
-
-    match timeout(INTERVAL, read).await {
+async fn ask(world: &dyn World, daemon: SocketAddrV4) -> Answer {
+    match timeout(INTERVAL, world.download(daemon)).await {
         Some(Ok(text)) => serde_json::from_slice(&text).map_or(Answer::Refused, Answer::Volumes),
         Some(Err(error)) if error.kind() == ErrorKind::ConnectionRefused => Answer::Refused,
         _ => Answer::Silent,

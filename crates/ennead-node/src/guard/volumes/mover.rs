@@ -21,14 +21,14 @@ use ennead_guard::message::{ActionState, ApiAnswer, ServerStatus};
 use ennead_guard::move_volumes::{Step, Volume, Worker, next_step};
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::clock::{Stopwatch, timeout, wait_until};
-use ennead_host::{Host as _, LocalHost};
 use ennead_model::inventory::LABEL_MAINTENANCE;
 use ennead_model::{NodeName, VolumeName};
 
 use super::Watch;
 use super::records::LOCK_TIME;
-use crate::guard::cloud::{read_token, status_of};
+use crate::guard::cloud::status_of;
 use crate::problem::chain;
+use crate::world::World;
 
 /// How long a volume must be missing before a guard attaches it. Until then, an operation may be
 /// moving it.
@@ -50,7 +50,8 @@ struct State {
 impl Watch<'_> {
     /// Takes every step that is possible now. If one fails, returns the reason.
     pub(super) async fn rescue(&self) -> Result<(), String> {
-        let state = timeout(LOCK_TIME, self.observe(&self.client(RetryPolicy::default())?)).await;
+        let client = self.client(RetryPolicy::default()).await?;
+        let state = timeout(LOCK_TIME, self.observe(&client)).await;
         let Some(state) = state else { return Err("the cloud does not answer".to_owned()) };
         if self.step(&state?).is_none() {
             return Ok(());
@@ -67,16 +68,16 @@ impl Watch<'_> {
         moved
     }
 
-    fn client(&self, policy: RetryPolicy) -> Result<Client, String> {
-        let cloud = &self.tasks.config.cloud;
-        Client::new(&cloud.endpoint, &read_token(&cloud.token)?, policy).map_err(|it| chain(&it))
+    async fn client(&self, policy: RetryPolicy) -> Result<Client, String> {
+        let (world, cloud) = (&self.tasks.world, &self.tasks.config.cloud);
+        world.cloud(&cloud.endpoint, &world.cloud_token(&cloud.token).await?, policy)
     }
 
     async fn take_steps(&self, left: impl Fn() -> Duration + Copy) -> Result<(), String> {
-        let client = self.client(RetryPolicy::default())?;
+        let client = self.client(RetryPolicy::default()).await?;
         // A server that refuses a detach may be starting again, so its status is checked before a
         // retry.
-        let once = self.client(RetryPolicy { tries_max: 1, ..RetryPolicy::default() })?;
+        let once = self.client(RetryPolicy { tries_max: 1, ..RetryPolicy::default() }).await?;
         let mut detached = BTreeSet::new();
 
         loop {
@@ -99,7 +100,8 @@ impl Watch<'_> {
                     tracing::info!(%volume, %worker, "detaching it, because the worker is off");
                     let detach =
                         once.ensure_volume_off(state.volumes[&volume].id, server(&worker).0);
-                    let (result, ()) = tokio::join!(detach, forget_pods(&worker, &volume));
+                    let (result, ()) =
+                        tokio::join!(detach, forget_pods(&*self.tasks.world, &worker, &volume));
                     result.map_err(|error| chain(&error))?;
                     detached.insert(volume);
                 }
@@ -214,15 +216,14 @@ impl Watch<'_> {
 
 /// Tells Kubernetes that a worker that is off has no volume and no pods. If this fails, the
 /// worker's taint or its own daemon does the same later.
-async fn forget_pods(worker: &NodeName, volume: &VolumeName) {
+async fn forget_pods(world: &dyn World, worker: &NodeName, volume: &VolumeName) {
     let unlabel =
         kubectl().args(["label", "node", worker.as_str(), &format!("{}-", label(volume))]);
     let on_worker = format!("--field-selector=spec.nodeName={worker}");
     let delete = kubectl().args(["delete", "pods", &on_worker, "--force", "--wait=false"]);
 
     for command in [unlabel, delete] {
-        if let Err(error) = LocalHost::new("this node").run_ok(&command.deadline(COMMAND_MAX)).await
-        {
+        if let Err(error) = world.run(&command.deadline(COMMAND_MAX)).await {
             tracing::warn!(%worker, %error, "Kubernetes was not told that it is off");
         }
     }

@@ -8,7 +8,7 @@ use ennead_guard::{LeaseId, move_volumes};
 use ennead_model::NodeName;
 
 use super::Watch;
-use crate::guard::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
+use crate::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
 use crate::problem::chain;
 
 /// How long a vote lasts unless it is written again, in seconds.
@@ -39,7 +39,7 @@ impl Watch<'_> {
         near: &BTreeSet<String>,
     ) -> Result<bool, String> {
         // Its own guard is still heard, and a bad network cannot be told from a flood.
-        if crate::guard::bad_networks().contains(worker) {
+        if self.tasks.heartbeats().bad_networks(0).contains(worker) {
             return Ok(false);
         }
 

@@ -2,8 +2,10 @@
 //! happened".
 
 mod client;
+pub(crate) mod gateway;
 mod preference;
-mod wire;
+pub(crate) mod wire;
 
-pub(crate) use client::{Etcd, EtcdError, Renewal, TlsFiles};
+pub(crate) use client::{Etcd, EtcdError, Renewal};
+pub(crate) use gateway::TlsFiles;
 pub(crate) use wire::{Compare, Keys, Kv, Part, Txn, TxnAnswer};

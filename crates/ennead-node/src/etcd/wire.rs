@@ -12,6 +12,10 @@ fn base64(text: &str) -> String {
     STANDARD.encode(text)
 }
 
+fn from_base64<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Vec<u8>, D::Error> {
+    STANDARD.decode(String::deserialize(deserializer)?).map_err(serde::de::Error::custom)
+}
+
 /// Returns the end of the range of all keys that begin with `prefix`: the prefix with its last byte
 /// increased by one. Our prefixes are ASCII, so the last byte never overflows.
 pub(crate) fn prefix_end(prefix: &str) -> Vec<u8> {
@@ -183,12 +187,10 @@ pub(crate) struct Header {
 /// A stored key with its value.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 pub(crate) struct Kv {
-    /// In base64.
-    #[serde(default)]
-    key: String,
-    /// In base64.
-    #[serde(default)]
-    value: String,
+    #[serde(default, deserialize_with = "from_base64")]
+    pub(crate) key: Vec<u8>,
+    #[serde(default, deserialize_with = "from_base64")]
+    pub(crate) value: Vec<u8>,
     #[serde(default)]
     pub(crate) create_revision: Number,
     #[serde(default)]
@@ -200,12 +202,12 @@ pub(crate) struct Kv {
 impl Kv {
     /// Returns the key as text; `None` if it is not valid text.
     pub(crate) fn key(&self) -> Option<String> {
-        String::from_utf8(STANDARD.decode(&self.key).ok()?).ok()
+        String::from_utf8(self.key.clone()).ok()
     }
 
     /// Returns the value as text; `None` if it is not valid text.
     pub(crate) fn value(&self) -> Option<String> {
-        String::from_utf8(STANDARD.decode(&self.value).ok()?).ok()
+        String::from_utf8(self.value.clone()).ok()
     }
 }
 
@@ -233,6 +235,15 @@ pub(crate) struct TxnAnswer {
 }
 
 impl TxnAnswer {
+    /// Creates an answer from the keys that each operation has read; `None` for a write.
+    #[cfg(test)]
+    pub(crate) fn new(revision: i64, succeeded: bool, reads: Vec<Option<Vec<Kv>>>) -> Self {
+        let part =
+            |read: Option<_>| PartAnswer { response_range: read.map(|kvs| RangeAnswer { kvs }) };
+        let responses = reads.into_iter().map(part).collect();
+        Self { header: Header { revision: Number(revision) }, succeeded, responses }
+    }
+
     /// Returns the result of the operation with this index; `None` if it was not a read.
     pub(crate) fn range(&self, part: usize) -> Option<&[Kv]> {
         let range = self.responses.get(part)?.response_range.as_ref()?;

@@ -1,5 +1,5 @@
-//! HAProxy's runtime socket: immediately marks the servers on a dead node as down, and a new
-//! primary as up.
+//! HAProxy's runtime socket: reads its tables, and immediately marks the servers on a dead node as
+//! down, and a new primary as up.
 //!
 //! `set server BACKEND/NAME health down` has the same effect as failed checks, including
 //! `on-marked-down`. The checks continue, and after `rise` successful ones the server is up again,
@@ -9,27 +9,26 @@
 //!
 //! Source: HAProxy 3.0 management guide, "set server", "show servers state"; `src/server.c`.
 
+mod tables;
+
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use camino::Utf8Path;
+use ennead_components::haproxy::{PUBLIC_SOCKET, SOCKET};
 use ennead_model::NodeName;
 use thiserror::Error;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
+use crate::world::World;
+pub(crate) use tables::{Server, Statistics};
+
 /// The public HAProxy is not trusted with this process's memory. Enough to list 100,000 sessions.
 const REPLY_BYTES_MAX: u64 = 64 << 20;
 /// Timeout for one command. An estimate: HAProxy answers from memory.
 const COMMAND_MAX: Duration = Duration::from_secs(2);
-
-/// Bits of `srv_check_state` for a server with checks: configured and enabled. Source: management
-/// guide, "show servers state".
-const CHECKED: u32 = 0x02 | 0x04;
-
-/// Bits of `srv_admin_state` that mean maintenance, for any reason. Source: as above.
-const MAINTENANCE: u32 = 0x01 | 0x02 | 0x04 | 0x20;
 
 /// A failed exchange with HAProxy.
 #[derive(Debug, Error)]
@@ -53,72 +52,105 @@ pub(crate) enum HaproxyError {
     },
 }
 
-/// Marks all servers with the node's name as down. Returns them as `BACKEND/NAME`.
-///
-/// # Errors
-/// [`HaproxyError`]. Servers before the failed one have been marked.
-pub(crate) async fn mark_down(
-    socket: &Utf8Path,
-    dead: &NodeName,
-) -> Result<Vec<String>, HaproxyError> {
-    let state = ask(socket, "show servers state").await?;
-    let servers = servers_of(&state, dead.as_str());
-    for server in &servers {
-        set_health(socket, server, "down").await?;
-    }
-    Ok(servers)
+/// One of a node's two HAProxies.
+#[derive(Clone, Copy)]
+pub(crate) struct Haproxy<'a> {
+    world: &'a dyn World,
+    socket: &'a Utf8Path,
 }
 
-/// Marks all members but the primary as down in the backend for writes.
-///
-/// # Errors
-/// [`HaproxyError`].
-pub(crate) async fn stop_other_writes(
-    socket: &Utf8Path,
-    primary: &NodeName,
-    members: impl Iterator<Item = &NodeName>,
-) -> Result<(), HaproxyError> {
-    for member in members {
-        if member != primary {
-            set_health(socket, &format!("write/{member}"), "down").await?;
+impl<'a> Haproxy<'a> {
+    pub(crate) fn at(world: &'a dyn World, socket: &'a Utf8Path) -> Self {
+        Self { world, socket }
+    }
+
+    /// The one in front of the database.
+    pub(crate) fn internal(world: &'a dyn World) -> Self {
+        Self::at(world, SOCKET.into())
+    }
+
+    /// The one that users connect to.
+    pub(crate) fn public(world: &'a dyn World) -> Self {
+        Self::at(world, PUBLIC_SOCKET.into())
+    }
+
+    pub(crate) async fn ask(self, command: &str) -> Result<String, HaproxyError> {
+        self.world.ask_haproxy(self.socket, command).await
+    }
+
+    /// Returns the servers of all backends.
+    pub(crate) async fn servers(self) -> Result<Vec<Server>, HaproxyError> {
+        Ok(Server::parse_all(&self.ask("show servers state").await?))
+    }
+
+    /// Returns whether the checks find a server for a backend.
+    pub(crate) async fn is_up(self, backend: &str) -> Result<bool, HaproxyError> {
+        // Lists all backends, because a name would select the frontend of that name.
+        let rows = Statistics::parse_all(&self.ask("show stat -1 2 -1").await?);
+        Ok(rows.iter().any(|row| row.backend == backend && row.status == "UP"))
+    }
+
+    /// Returns a row for each server.
+    pub(crate) async fn statistics(self) -> Result<Vec<Statistics>, HaproxyError> {
+        Ok(Statistics::parse_all(&self.ask("show stat -1 4 -1").await?))
+    }
+
+    /// Marks all servers with the node's name as down. Returns them as `BACKEND/NAME`.
+    ///
+    /// # Errors
+    /// [`HaproxyError`]. Servers before the failed one have been marked.
+    pub(crate) async fn mark_down(self, dead: &NodeName) -> Result<Vec<String>, HaproxyError> {
+        let servers = checked_servers_of(&self.servers().await?, dead.as_str());
+        for server in &servers {
+            self.set_health(server, "down").await?;
+        }
+        Ok(servers)
+    }
+
+    /// Marks all members but the primary as down in the backend for writes.
+    pub(crate) async fn stop_other_writes(
+        self,
+        primary: &NodeName,
+        members: impl Iterator<Item = &NodeName>,
+    ) -> Result<(), HaproxyError> {
+        for member in members {
+            if member != primary {
+                self.set_health(&format!("write/{member}"), "down").await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Marks the primary as up in the backend for writes. Call [`Self::stop_other_writes`] first,
+    /// so that two members are never up together.
+    pub(crate) async fn send_writes_to(self, primary: &NodeName) -> Result<(), HaproxyError> {
+        self.set_health(&format!("write/{primary}"), "up").await
+    }
+
+    async fn set_health(self, server: &str, health: &str) -> Result<(), HaproxyError> {
+        let command = format!("set server {server} health {health}");
+        match self.ask(&command).await?.trim() {
+            "" => Ok(()),
+            reply => Err(HaproxyError::Refused { command, reply: reply.to_owned() }),
         }
     }
-    Ok(())
-}
 
-/// Marks the primary as up in the backend for writes. Call [`stop_other_writes`] first, so that two
-/// members are never up together.
-///
-/// # Errors
-/// [`HaproxyError`].
-pub(crate) async fn send_writes_to(
-    socket: &Utf8Path,
-    primary: &NodeName,
-) -> Result<(), HaproxyError> {
-    set_health(socket, &format!("write/{primary}"), "up").await
-}
-
-async fn set_health(socket: &Utf8Path, server: &str, health: &str) -> Result<(), HaproxyError> {
-    let command = format!("set server {server} health {health}");
-    match ask(socket, &command).await?.trim() {
-        "" => Ok(()),
-        reply => Err(HaproxyError::Refused { command, reply: reply.to_owned() }),
+    /// Returns the addresses of clients whose sessions are still assigned to a server on the node.
+    ///
+    /// After [`Self::mark_down`], these are clients whose connection to the dead server was not
+    /// complete yet: HAProxy 3.0 ends the server's side of such a session, but keeps the client
+    /// waiting until it gives up.
+    pub(crate) async fn clients_of(
+        self,
+        dead: &NodeName,
+    ) -> Result<Vec<SocketAddrV4>, HaproxyError> {
+        Ok(clients(&self.ask("show sess").await?, dead.as_str()))
     }
 }
 
-/// Returns the addresses of clients whose sessions are still assigned to a server on the node.
-///
-/// After [`mark_down`], these are clients whose connection to the dead server was not complete yet:
-/// HAProxy 3.0 ends the server's side of such a session, but keeps the client waiting until it
-/// gives up.
-///
-/// # Errors
-/// [`HaproxyError`] if HAProxy does not answer.
-pub(crate) async fn clients_of(
-    socket: &Utf8Path,
-    dead: &NodeName,
-) -> Result<Vec<SocketAddrV4>, HaproxyError> {
-    Ok(clients(&ask(socket, "show sess").await?, dead.as_str()))
+/// Returns `BACKEND/NAME` of all servers with that name that checks can bring back.
+fn checked_servers_of(servers: &[Server], name: &str) -> Vec<String> {
+    servers.iter().filter(|it| it.name == name && it.is_checked_now()).map(Server::path).collect()
 }
 
 fn clients(sessions: &str, server: &str) -> Vec<SocketAddrV4> {
@@ -154,38 +186,11 @@ pub(crate) async fn ask(path: &Utf8Path, command: &str) -> Result<String, Haprox
     }
 }
 
-/// Returns `BACKEND/NAME` of all servers with that name that checks can bring back. Finds columns
-/// by their titles.
-fn servers_of(state: &str, name: &str) -> Vec<String> {
-    let title = |line: &str| line.strip_prefix("# ").map(str::to_owned);
-    let Some(titles) = state.lines().find_map(title) else { return Vec::new() };
-    let titles: Vec<&str> = titles.split_whitespace().collect();
-
-    let column = |title: &str| titles.iter().position(|it| *it == title);
-    let (Some(backend), Some(server), Some(admin), Some(check)) = (
-        column("be_name"),
-        column("srv_name"),
-        column("srv_admin_state"),
-        column("srv_check_state"),
-    ) else {
-        return Vec::new();
-    };
-
-    let servers = state.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
-        let fields: Vec<&str> = line.split_whitespace().collect();
-        let bits = |at: usize| fields.get(at)?.parse::<u32>().ok();
-        let (backend, server) = (fields.get(backend)?, fields.get(server)?);
-        let is_checked = bits(check)? & CHECKED == CHECKED;
-        let in_maintenance = bits(admin)? & MAINTENANCE != 0;
-        (*server == name && is_checked && !in_maintenance).then(|| format!("{backend}/{server}"))
-    });
-    servers.collect()
-}
-
 #[cfg(test)]
 mod tests {
-    use super::super::testing::Balancer;
     use super::*;
+    use crate::guard::testing::Balancer;
+    use crate::world::RealWorld;
 
     /// The format of HAProxy 3.0, with fewer columns at the end.
     const STATE: &str = "1\n\
@@ -200,7 +205,7 @@ srv_agent_state\n\
 
     #[test]
     fn the_nodes_checked_servers_are_found_in_all_backends() {
-        let found = |state, name| servers_of(state, name).join(" ");
+        let found = |state, name| checked_servers_of(&Server::parse_all(state), name).join(" ");
         assert_eq!(found(STATE, "n1"), "write/n1 read/n1");
         assert_eq!(found(STATE, "n2"), "write/n2");
         assert_eq!(found(STATE, "n"), "");
@@ -223,7 +228,7 @@ srv_agent_state\n\
         let answer = if refuses { "Permission denied\n\n" } else { "\n" };
         let balancer = Balancer::start(&path, STATE, answer);
 
-        let answer = mark_down(&path, &NodeName::new("n1").unwrap()).await;
+        let answer = Haproxy::at(&RealWorld, &path).mark_down(&NodeName::new("n1").unwrap()).await;
         (answer, balancer.received())
     }
 
@@ -249,7 +254,10 @@ srv_agent_state\n\
     #[tokio::test]
     async fn a_missing_socket_is_reported_with_its_path() {
         let path = Utf8Path::new("/nonexistent/admin.sock");
-        let error = mark_down(path, &NodeName::new("n1").unwrap()).await.unwrap_err();
+        let error = Haproxy::at(&RealWorld, path)
+            .mark_down(&NodeName::new("n1").unwrap())
+            .await
+            .unwrap_err();
         assert!(error.to_string().contains("/nonexistent/admin.sock"), "{error}");
     }
 }

@@ -1,0 +1,97 @@
+//! Single faults that once went wrong. `docs/reference/simulation.md` lists them.
+
+use super::super::network::Fault;
+use super::{Simulation, seconds};
+
+/// The others still hear its Keepalived, so they see no reason to take over.
+#[tokio::test(start_paused = true)]
+async fn a_holder_that_hears_nobody_gives_its_address_up() {
+    let mut platform = Simulation::of_preset("default").await;
+    let holder = platform.holder_beside(platform.node("crm-ctrl-hil-1"));
+    let begun = platform.now();
+
+    platform.cause(holder, Fault::OneWay);
+    platform.run_for(seconds(25)).await;
+
+    platform.expect(platform.holder_beside(holder) != holder, "the address has moved");
+    platform.expect(platform.outage_after(begun) < seconds(10), "visitors are served again");
+    let moves = platform.state().moves.len();
+    platform.expect(moves == 1, "it has moved once");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_flood_that_silences_the_other_site_and_the_applications_closes_no_site() {
+    let mut platform = Simulation::of_preset("compact").await;
+
+    for name in ["crm-ctrl-hil-1", "crm-app-hil-1", "crm-ctrl-ash-2"] {
+        platform.cause(platform.node(name), Fault::FrozenHaproxy);
+    }
+    for name in ["crm-app-hil-1", "crm-app-ash-1"] {
+        platform.cause(platform.node(name), Fault::SilentApplications);
+    }
+    platform.run_for(seconds(20)).await;
+
+    platform.expect(!platform.has_noted("crm-ctrl-ash-1: resets"), "the last site stays open");
+}
+
+/// It then serves as soon as it reaches the others again. A server that is off never would.
+#[tokio::test(start_paused = true)]
+async fn the_last_load_balancer_takes_the_address_even_if_it_is_cut_off() {
+    let mut platform = Simulation::of_preset("starter").await;
+    let last = platform.node("starter-ctrl-3");
+
+    platform.cause(last, Fault::PrivateCut);
+    platform.run_for(seconds(20)).await;
+    platform.expect(platform.has_noted("ctrl-3: leaves"), "it yields while the others serve");
+
+    for name in ["starter-ctrl-1", "starter-ctrl-2"] {
+        platform.cause(platform.node(name), Fault::PowerLoss);
+    }
+    platform.run_for(seconds(20)).await;
+    platform.expect(platform.holder_beside(last) == last, "it has the address");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_site_that_is_cut_off_closes_before_resolvers_forget_it() {
+    let mut platform = Simulation::of_preset("compact").await;
+    let (far, begun) = (platform.node("crm-ctrl-hil-1"), platform.now());
+
+    platform.state().cut_off(platform.layout().nodes[far].site);
+    platform.run_for(seconds(34)).await;
+
+    platform.expect(platform.outage_after(begun) < seconds(30), "visitors go to the other site");
+    platform.expect(!platform.has_noted("ash-1: resets"), "that one stays open");
+}
+
+/// The other site still reaches it, but it does not reach the primary.
+#[tokio::test(start_paused = true)]
+async fn no_site_sends_requests_to_a_worker_whose_private_network_is_cut() {
+    let mut platform = Simulation::of_preset("compact").await;
+    let begun = platform.now();
+
+    platform.cause(platform.node("crm-app-ash-1"), Fault::PrivateCut);
+    platform.run_for(seconds(25)).await;
+
+    platform.expect(platform.outage_after(begun) < seconds(10), "the other worker serves");
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_dead_primary_is_fenced_and_the_same_seed_gives_the_same_run() {
+    let mut reports = Vec::new();
+    for _ in 0..2 {
+        let mut platform = Simulation::of_preset("compact").await;
+        let primary = platform.state().primary().unwrap();
+        let begun = platform.now();
+
+        platform.cause(platform.node("crm-app-hil-1"), Fault::Loss(20));
+        platform.cause(primary, Fault::Hang);
+        platform.run_for(seconds(20)).await;
+
+        let fenced = platform.state().cloud.fenced.clone();
+        platform.expect(fenced == [primary], "only the primary is switched off");
+        platform.expect(platform.has_noted("a guard revokes its lease"), "nobody waits for it");
+        platform.expect(platform.outage_after(begun) > seconds(1), "visitors notice");
+        reports.push(platform.report());
+    }
+    assert_eq!(reports[0], reports[1]);
+}
