@@ -119,6 +119,15 @@ impl Cloud {
         }
     }
 
+    /// Returns whether less than a fifth of the hourly limit was left at the last answer. That is
+    /// close to the tenth that is reserved for fences.
+    pub(crate) fn are_requests_scarce(&self) -> bool {
+        let cached = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some((_, client)) = cached.as_ref() else { return false };
+        let (left, limit) = client.requests_left();
+        left < limit / 5
+    }
+
     /// Cuts power to a server. Retries after a temporary refusal, such as that of a locked server,
     /// for at most the timeout of one request. The power-off is not sent if `left` returns less
     /// time than connecting may take, or if the cloud is migrating the server.

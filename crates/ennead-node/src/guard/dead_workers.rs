@@ -10,13 +10,15 @@ use std::time::Duration;
 
 use ennead_components::ComponentAction as _;
 use ennead_components::kubernetes::{self, API_PORT, kubectl};
+use ennead_guard::ServerId;
 use ennead_guard::message::ServerStatus;
-use ennead_host::clock::pause_for;
+use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_host::{Command, HostError};
 use ennead_model::NodeName;
 use futures::future::join_all;
 use tokio::time::timeout;
 
+use super::cloud::Cloud;
 use super::tasks::Tasks;
 use crate::world::World;
 
@@ -27,10 +29,12 @@ const PORT: u16 = 10256;
 const INTERVAL: Duration = Duration::from_millis(500);
 /// Failed checks before the cloud is queried.
 const MISSES: u32 = 2;
-/// After this many failed checks, Kubernetes has moved the pods itself. The cloud is then queried
-/// only every [`SELDOM`] checks, so that a partition does not use up the project's requests.
-const PATIENCE: u32 = 40;
-const SELDOM: u32 = 60;
+/// How many queries about a worker may follow each other quickly. After as many failed checks,
+/// Kubernetes has moved the pods itself.
+const QUICK_QUERIES: u32 = 40;
+/// The interval of further queries, at which the quick ones also become available again. Otherwise,
+/// a partition or a worker that loses packets would use up the project's requests.
+const SELDOM: Duration = Duration::from_secs(30);
 /// Additional pause after Kubernetes could not be updated.
 const RETRY: Duration = Duration::from_secs(2);
 /// Timeout for `kubectl`.
@@ -38,6 +42,30 @@ const COMMAND_MAX: Duration = Duration::from_secs(10);
 
 /// The taint that makes Kubernetes remove a node's pods and start no new ones there.
 const TAINT: &str = "node.kubernetes.io/out-of-service";
+
+/// Limits the queries to the cloud about one worker, like a leaky bucket. An answer of the worker
+/// does not reset this: one that loses packets keeps answering now and then.
+#[derive(Default)]
+struct Queries {
+    /// Each query adds [`SELDOM`], and time takes it away.
+    debt: Duration,
+    last: Option<Stopwatch>,
+}
+
+impl Queries {
+    /// Returns false also if no query is allowed now.
+    async fn is_off(&mut self, cloud: &Cloud, server: ServerId) -> bool {
+        let waited = self.last.map_or(Duration::MAX, |last| last.elapsed());
+        let debt = self.debt.saturating_sub(waited);
+        let may_hurry = debt < SELDOM * (QUICK_QUERIES - 1) && !cloud.are_requests_scarce();
+        if !may_hurry && waited < SELDOM {
+            return false;
+        }
+
+        (self.debt, self.last) = (debt + SELDOM, Some(Stopwatch::start()));
+        cloud.server(server).await == Some(ServerStatus::Off)
+    }
+}
 
 /// Watches all workers. Never returns.
 pub(crate) async fn watch(tasks: Arc<Tasks>) {
@@ -49,6 +77,7 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
     let world = &*tasks.world;
     let (address, own_address) = (config.address.to_string(), tasks.config.address.to_string());
     let mut missed = 0_u32;
+    let mut queries = Queries::default();
     // Unknown at first: another guard, or this one before a restart, may have set the taint.
     let mut is_tainted = None;
 
@@ -61,10 +90,8 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
         };
         missed = if answers { 0 } else { missed.saturating_add(1) };
 
-        let asks = missed >= MISSES && (missed < PATIENCE || missed.is_multiple_of(SELDOM));
-        let is_off = asks
-            && is_tainted != Some(true)
-            && tasks.cloud.server(config.server).await == Some(ServerStatus::Off);
+        let is_suspect = missed >= MISSES && is_tainted != Some(true);
+        let is_off = is_suspect && queries.is_off(&tasks.cloud, config.server).await;
 
         // A worker that is silent but not known to be off keeps whatever taint it has.
         if (answers || is_off) && is_tainted != Some(is_off) {

@@ -95,3 +95,20 @@ async fn a_dead_primary_is_fenced_and_the_same_seed_gives_the_same_run() {
     }
     assert_eq!(reports[0], reports[1]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_lossy_worker_leaves_the_reserve_of_the_api_alone() {
+    // With many requests left, the guards must tire. With few, they must not even begin.
+    for (budget, first_s) in [(3_000, 90), (400, 0)] {
+        let mut platform = Simulation::of_preset("compact").await;
+        platform.state().cloud.budget = budget;
+
+        platform.cause(platform.node("crm-app-ash-1"), Fault::Loss(50));
+        platform.run_for(seconds(first_s)).await;
+        let before = platform.state().cloud.budget;
+        platform.run_for(seconds(40)).await;
+
+        let after = platform.state().cloud.budget;
+        platform.expect(after > before, &format!("the budget recovers: {before}, then {after}"));
+    }
+}
