@@ -5,7 +5,7 @@ use ennead_guard::config::{CONFIG_VERSION, Config};
 use ennead_host::{HostError, files};
 use thiserror::Error;
 
-/// Why a guard cannot start.
+/// Why a guard cannot start, or go on.
 #[derive(Debug, Error)]
 pub enum GuardError {
     /// A file cannot be read.
@@ -43,6 +43,12 @@ pub enum GuardError {
         address: String,
         /// The cause.
         source: std::io::Error,
+    },
+    /// One of the guard's loops has panicked. systemd starts the guard again.
+    #[error("a task of the guard has failed: {why}")]
+    Task {
+        /// The panic's message.
+        why: String,
     },
     /// The process could not handle signals.
     #[error("cannot {what}")]

@@ -24,6 +24,7 @@
 //! - The token is missing or readable by others: the cloud is not contacted, and the evidence says
 //!   why.
 //! - Certificates were replaced: they are read only at the start, so the unit must be restarted.
+//! - One of its loops panics: the guard ends with an error, and systemd starts it again.
 //! - SIGTERM: the guard revokes its own lease, so its vote and leadership vanish within two
 //!   seconds.
 //!

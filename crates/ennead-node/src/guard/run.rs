@@ -16,7 +16,7 @@ use ennead_host::files;
 use ennead_model::{ComponentName, components};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc::{self, UnboundedReceiver};
-use tokio::task::JoinSet;
+use tokio::task::{JoinError, JoinSet};
 use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::cloud::Cloud;
@@ -50,8 +50,8 @@ const REVOKE_MAX: Duration = Duration::from_secs(1);
 /// leadership. `status` is the path of its status file; see [`super::STATUS_FILE`].
 ///
 /// # Errors
-/// [`GuardError`] if it cannot start. Later problems with etcd, the cloud or nodes are reported as
-/// evidence, not as errors.
+/// [`GuardError`] if it cannot start, or if one of its loops panics. Problems with etcd, the cloud
+/// or nodes are reported as evidence, not as errors.
 pub async fn run(
     config: Config,
     status: &Utf8Path,
@@ -115,7 +115,11 @@ pub(crate) async fn run_in(
     let mut daemon = Daemon::new(Arc::clone(&tasks), guard);
     notify(NotifyState::Ready);
 
-    run_loop(&mut daemon, events, &tasks, status, stop).await;
+    let ended = tokio::select! {
+        biased;
+        () = run_loop(&mut daemon, events, &tasks, status, stop) => Ok(()),
+        error = first_panic(&mut loops) => Err(GuardError::Task { why: error.to_string() }),
+    };
 
     notify(NotifyState::Stopping);
     loops.abort_all();
@@ -125,7 +129,18 @@ pub(crate) async fn run_in(
             tracing::warn!("this guard's lease was not revoked; it will expire");
         }
     }
-    Ok(())
+    ended
+}
+
+/// Waits until a loop panics. Without it, the guard would look healthy and not do its work. Loops
+/// that have nothing to do on this node just return.
+async fn first_panic(loops: &mut JoinSet<()>) -> JoinError {
+    while let Some(ended) = loops.join_next().await {
+        if let Err(error) = ended {
+            return error;
+        }
+    }
+    std::future::pending().await
 }
 
 /// Resets the count of fences in the last ten minutes. Use it when their cause is known.

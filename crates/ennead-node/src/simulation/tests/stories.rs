@@ -112,3 +112,13 @@ async fn a_lossy_worker_leaves_the_reserve_of_the_api_alone() {
         platform.expect(after > before, &format!("the budget recovers: {before}, then {after}"));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_guard_ends_when_one_of_its_loops_panics() {
+    let mut platform = Simulation::of_preset("starter").await;
+
+    platform.cause(platform.node("starter-ctrl-2"), Fault::Bug);
+    platform.run_for(seconds(10)).await;
+
+    platform.expect(platform.has_noted("its guard has ended: Err"), "systemd can start it again");
+}
