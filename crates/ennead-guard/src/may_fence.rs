@@ -179,18 +179,7 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
     if holder != Some(target) {
         reasons.push(Refusal::NotTheHolder { holder: holder.cloned() });
     }
-    if seen.paused {
-        reasons.push(Refusal::Paused);
-    }
-    if seen.maintenance {
-        reasons.push(Refusal::Maintenance);
-    }
-
-    let ready = ready_replicas(target, seen, checks.reached);
-    let needed = seen.sync.quorum.saturating_add(1);
-    if ready < needed {
-        reasons.push(Refusal::NoReplica { ready, needed });
-    }
+    reasons.extend(to_spare_the_primary(target, seen, checks.reached));
 
     if !checks.has_near_witness && !seen.is_stalled && !checks.is_off {
         reasons.push(Refusal::NoNearWitness);
@@ -210,6 +199,29 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
         reasons.push(Refusal::Unfinished { node: intent.node.clone() });
     }
 
+    reasons
+}
+
+/// Returns what forbids switching the primary's server off, for whichever reason that is wanted.
+/// `reached` are the nodes that answer this guard.
+pub fn to_spare_the_primary(
+    primary: &NodeName,
+    seen: &ClusterSnapshot,
+    reached: &BTreeSet<NodeName>,
+) -> Vec<Refusal> {
+    let mut reasons = Vec::new();
+    if seen.paused {
+        reasons.push(Refusal::Paused);
+    }
+    if seen.maintenance {
+        reasons.push(Refusal::Maintenance);
+    }
+
+    let ready = ready_replicas(primary, seen, reached);
+    let needed = seen.sync.quorum.saturating_add(1);
+    if ready < needed {
+        reasons.push(Refusal::NoReplica { ready, needed });
+    }
     reasons
 }
 

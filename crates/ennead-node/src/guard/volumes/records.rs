@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use ennead_guard::detect::Reach;
+use ennead_guard::may_fence::{ClusterSnapshot, to_spare_the_primary};
 use ennead_guard::timing::ACTS_WINDOW_MS;
 use ennead_guard::{LeaseId, move_volumes};
 use ennead_model::NodeName;
@@ -80,6 +82,8 @@ impl Watch<'_> {
             return Err(format!("{worker} is dead, but maintenance is declared"));
         }
 
+        self.spare_the_primary(worker, &reading.seen).await?;
+
         // Repeated power-offs that are never confirmed must not use up the fences that the database
         // may need.
         if self.was_fenced(worker).await? {
@@ -108,6 +112,33 @@ impl Watch<'_> {
             return Err("another fence has just begun".to_owned());
         }
         Ok(())
+    }
+
+    /// Fails with the reason if the worker also runs the primary, and that may not be fenced.
+    async fn spare_the_primary(
+        &self,
+        worker: &NodeName,
+        seen: &ClusterSnapshot,
+    ) -> Result<(), String> {
+        let may_be_primary = match &seen.leader {
+            Some(holder) => holder.member == *worker,
+            // Its lease has ended, and no replica could take over.
+            None => self.tasks.config.databases.contains_key(worker),
+        };
+        if !may_be_primary {
+            return Ok(());
+        }
+
+        let mut reached = BTreeSet::new();
+        for replica in &seen.sync.standbys {
+            if self.tasks.prober.probe(replica).await == Reach::Reached {
+                reached.insert(replica.clone());
+            }
+        }
+        match to_spare_the_primary(worker, seen, &reached).first() {
+            Some(refusal) => Err(format!("{worker} is dead, but runs the primary, and {refusal}")),
+            None => Ok(()),
+        }
     }
 
     /// Returns whether a guard has asked for the power-off of a worker since it fell silent.

@@ -1,7 +1,7 @@
 //! Single faults that once went wrong. `docs/reference/simulation.md` lists them.
 
 use super::super::network::Fault;
-use super::{Simulation, seconds};
+use super::{Layout, Simulation, seconds};
 
 /// The others still hear its Keepalived, so they see no reason to take over.
 #[tokio::test(start_paused = true)]
@@ -121,4 +121,29 @@ async fn a_guard_ends_when_one_of_its_loops_panics() {
     platform.run_for(seconds(10)).await;
 
     platform.expect(platform.has_noted("its guard has ended: Err"), "systemd can start it again");
+}
+
+/// `check` allows a worker on a database node.
+#[tokio::test(start_paused = true)]
+async fn a_worker_with_volumes_is_not_fenced_if_that_is_forbidden_for_the_primary_on_it() {
+    let starter = ennead_spec::preset("starter").unwrap().text;
+    let address = "address = \"10.1.0.11\"";
+    let spec = starter.replace(address, &format!("{address}\nadd = [\"kubelet\"]"))
+        + "[apps.wiki]\nimage = \"wiki\"\nvolumes = { wiki-data = \"/data\" }\n";
+
+    for (name, is_fenced) in [("starter-ctrl-1", false), ("starter-app-1", true)] {
+        let mut platform = Simulation::start(Layout::of(&spec), 1).await;
+        let worker = platform.node(name);
+        platform.state().cloud.volumes[0].1 = Some(worker);
+        platform.state().pause_patroni();
+
+        platform.cause(worker, Fault::Hang);
+        platform.run_for(seconds(40)).await;
+
+        let fenced = platform.state().cloud.fenced.clone();
+        platform.expect(fenced.contains(&worker) == is_fenced, &format!("fenced: {is_fenced}"));
+        let holder = platform.state().cloud.volumes[0].1;
+        let has_moved = holder.is_some_and(|holder| holder != worker);
+        platform.expect(has_moved == is_fenced, "the volume moves only after a fence");
+    }
 }
