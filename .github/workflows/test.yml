@@ -1,4 +1,4 @@
-# Runs ./test for each change. Once a week it runs all scenarios, the property tests with new seeds, and the checks for advisories.
+# Runs ./test with all its parts for each change. Once a week it runs all scenarios, the property tests with new seeds, and the checks for advisories.
 name: test
 on:
   push:
@@ -13,29 +13,25 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
+    # The lab is tested only on Debian. Its servers need namespaces, loop devices, and a disk that is no overlay.
+    container:
+      image: debian:13
+      options: --privileged --cgroupns=host --volume /dev:/dev --volume /var/cache --volume /var/lib/containers --volume /var/tmp
     steps:
+      # Without git, the next step would download only the files.
+      - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
           persist-credentials: false
           # The scenario `upgrade` builds the previous release.
           fetch-depth: 0
-      - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
-        with:
-          go-version: "1.26"
-          check-latest: true
-          cache: false
-      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
-        with:
-          node-version: 22
-      - name: Install the Rust of rust-toolchain.toml
-        run: rustup toolchain install
       - name: Test
         if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: ./test
+        run: ./test --strict rust core programs simulation lints licenses site
       - name: Test everything, with a new seed
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
-          echo "To repeat the property tests: PROPTEST_RNG_SEED=$GITHUB_RUN_ID ./test"
+          echo "To repeat the property tests: PROPTEST_RNG_SEED=$GITHUB_RUN_ID ./test rust"
           # Without the record of results, everything runs.
           rm -f crates/ennead/tests/scenarios/results.txt
           PROPTEST_RNG_SEED="$GITHUB_RUN_ID" ./test --all

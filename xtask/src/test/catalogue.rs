@@ -2,6 +2,8 @@
 
 use std::process::Stdio;
 
+use super::parts;
+
 /// Lines of `NAME MINUTES min PLATFORM DESCRIPTION`.
 const LIST: &str = include_str!("../../../crates/ennead/tests/scenarios/list.txt");
 
@@ -11,15 +13,13 @@ const PROMISES: &str = include_str!("../../../crates/ennead/tests/scenarios/prom
 /// Runs the tests of the packages and targets that `./test` builds, so nothing is compiled again.
 pub(super) const CARGO_TEST: &str = "cargo test --locked --workspace --no-fail-fast";
 
-/// The title of all tests that need no platform. They count as one check.
-pub(super) const NO_PLATFORM: &str = "no-platform";
-
-/// The title of those among them that `promises.txt` names.
+/// The title of the tests without a platform that `promises.txt` names. They count as one check.
 pub(super) const PROMISED_TESTS: &str = "promised-tests";
 
 #[derive(PartialEq)]
 pub(super) struct Check {
-    /// `SCENARIO: NAME`. A scenario without a platform is a single check, with the scenario's name.
+    /// `SCENARIO: NAME` or `PART: SUITE`. A scenario without a platform is a single check, with the
+    /// scenario's name.
     pub(super) title: String,
     pub(super) scenario: &'static str,
     pub(super) platform: Option<&'static str>,
@@ -36,7 +36,7 @@ pub(super) fn read() -> anyhow::Result<Vec<Check>> {
         crate::cargo().args(command.split(' ').skip(1)).stderr(Stdio::inherit()).output()?;
     anyhow::ensure!(listed.status.success(), "cannot list the checks: `{command}` failed");
 
-    let list = format!("{NO_PLATFORM} 15 min -\n{PROMISED_TESTS} 3 min -\n{LIST}").leak();
+    let list = format!("{LIST}{PROMISED_TESTS} 3 min -\n").leak();
     Ok(parse(list, &String::from_utf8_lossy(&listed.stdout)))
 }
 
@@ -49,8 +49,10 @@ pub(super) fn parse(list: &'static str, listed: &str) -> Vec<Check> {
         let minutes: u64 = words[1].parse().expect("list.txt lacks a duration");
         let platform = Some(words[3]).filter(|it| *it != "-");
 
+        let is_own = |line: &&str| line.split(':').next() == Some(scenario);
         let lines: Vec<&str> = match platform {
-            Some(_) => listed.lines().filter(|it| it.split(':').next() == Some(scenario)).collect(),
+            Some(_) => listed.lines().filter(is_own).collect(),
+            None if parts::is_part(scenario) => parts::titles().filter(|it| is_own(it)).collect(),
             None => vec![scenario],
         };
         for line in &lines {

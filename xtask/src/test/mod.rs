@@ -4,6 +4,7 @@
 //! skipped.
 
 mod catalogue;
+mod parts;
 mod platform;
 mod record;
 mod sources;
@@ -13,43 +14,19 @@ mod tally;
 
 use std::fs::File;
 use std::process::ExitCode;
-use std::sync::Mutex;
 use std::time::Instant;
 
 use anyhow::Context as _;
 use jiff::Timestamp;
 
-use catalogue::{Check, NO_PLATFORM, with_needs};
+use catalogue::{Check, with_needs};
 use platform::Outcome;
 use record::{Record, State};
-use suite::Suite;
-use tally::{Format, Tally};
+use suite::{Rights, Suite};
+use tally::{Format, Tally, Verdict};
 
-/// What runs by default.
-const USUAL: [&str; 2] = [NO_PLATFORM, "core"];
-
-/// Names `real` explicitly, because `--all-targets` leaves out tests that `cargo test` does not run
-/// by default.
-const CLIPPY: &str = "cargo clippy --locked --workspace --all-targets --test real -- -D warnings";
-
-/// The planner's tests are CPU-bound, while most others wait. So the two groups run in parallel.
-const PLANNER: &str = "cargo test --locked --package ennead-planner --no-fail-fast";
-const OTHERS: &str = "cargo test --locked --workspace --exclude ennead-planner --no-fail-fast";
-
-/// The suites that need no platform, the longest first: name, output format, shell command.
-const SUITES: [(&str, Format, &str); 11] = [
-    ("rust", Format::Libtest, OTHERS),
-    ("planner", Format::Libtest, PLANNER),
-    ("go", Format::Status, "scripts/test-go"),
-    ("crm", Format::Status, "apps/crm/test"),
-    ("judges", Format::Tap, "lab/judges/run"),
-    ("clippy", Format::Status, CLIPPY),
-    ("dependencies", Format::Status, "scripts/check-dependencies"),
-    ("site", Format::Status, "target/debug/xtask site"),
-    ("shellcheck", Format::Status, "scripts/lint-shell"),
-    ("pyflakes", Format::Status, "scripts/lint-python"),
-    ("rustfmt", Format::Status, "cargo fmt --all --check"),
-];
+/// What a plain `./test` runs.
+const USUAL: [&str; 2] = [parts::RUST, "core"];
 
 /// Builds the image of the lab's servers and the artifacts, which other tests use. Those run as
 /// root, which gets a copy of an ordinary account's artifacts.
@@ -61,15 +38,16 @@ target/debug/ennead lab image
 [ "$(id -u)" = 0 ] || scripts/as-root rsync --recursive --perms --times \
     --delay-updates "${XDG_CACHE_HOME:-$HOME/.cache}/ennead/artifacts" /var/cache/ennead"#;
 
-/// Time limit in minutes for a suite that needs no platform. On two slow and busy CPUs, the longest
-/// takes over a third of it.
-const SUITE_MINUTES: u64 = 60;
+/// Time limit for that. On two slow CPUs, compiling the artifacts takes a third of it.
+const IMAGE_MINUTES: u64 = 60;
 
 /// Options of `./test`, which describes them.
 #[derive(clap::Args)]
 #[command(name = "./test")]
 pub(crate) struct Options {
     names: Vec<String>,
+    #[arg(long)]
+    strict: bool,
     #[arg(long, exclusive = true)]
     promises: bool,
     #[arg(long, exclusive = true, value_name = "MINUTES")]
@@ -88,7 +66,14 @@ pub(crate) struct Options {
     keep: bool,
 }
 
-/// Runs the tests, and prints what failed and the closing line.
+impl Options {
+    /// Returns whether these choose nothing, so that [`USUAL`] runs.
+    fn are_usual(&self) -> bool {
+        self.names.is_empty() && !self.promises && !self.all && self.oldest.is_none()
+    }
+}
+
+/// Runs the tests, and prints what failed and the closing lines.
 pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     let _lock = if options.status || options.list { None } else { Some(lock()?) };
     if options.down {
@@ -117,7 +102,10 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     platform::remove_kept(if is_resumable { chosen[0].platform } else { None })?;
 
     let begun = Instant::now();
-    let mut tally = Suite::new("image", Format::Status, IMAGE, SUITE_MINUTES).run();
+    let mut tally = Tally::default();
+    if chosen.iter().any(|check| !parts::WITHOUT_IMAGE.contains(&check.scenario)) {
+        tally = Suite::new("image", Format::Status, Rights::Sudo, IMAGE, IMAGE_MINUTES).run();
+    }
 
     // One platform at a time: it needs half a CPU even while it waits.
     for group in groups {
@@ -136,7 +124,33 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<ExitCode> {
     }
 
     println!("\ntook {}\n{tally}", suite::elapsed(begun));
-    Ok(if tally.is_pass() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    if options.are_usual() {
+        println!("{}", what_is_left(&all, &tally));
+    }
+    Ok(if has_succeeded(&tally, options) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+}
+
+/// Only a plain `./test` forgives skips: a user's machine need not be able to run everything.
+fn has_succeeded(tally: &Tally, options: &Options) -> bool {
+    match tally.verdict() {
+        Verdict::Passed => true,
+        Verdict::Skipped => options.are_usual() && !options.strict && tally.passed > 0,
+        Verdict::Failed => false,
+    }
+}
+
+/// Returns the last line of a run of [`USUAL`].
+fn what_is_left(all: &[Check], tally: &Tally) -> String {
+    let mut names: Vec<&str> = all.iter().map(|check| check.scenario).collect();
+    names.dedup();
+    names.retain(|name| parts::is_part(name) && !USUAL.contains(name));
+
+    let left = format!("Left to CI, or to you: ./test {}", names.join(" "));
+    if tally.skipped.is_empty() {
+        left
+    } else {
+        format!("This is no full pass: this machine cannot run the skipped tests above. {left}")
+    }
 }
 
 /// Returns whether the record has a pass on this code for every check of a scenario.
@@ -193,7 +207,7 @@ fn choose<'a>(all: &'a [Check], options: &Options) -> anyhow::Result<Vec<&'a Che
     let names =
         if options.names.is_empty() { &USUAL.map(String::from)[..] } else { &options.names };
     if let Some(name) = names.iter().find(|name| all.iter().all(|it| it.scenario != *name)) {
-        anyhow::bail!("there is no scenario '{name}'; ./test --list shows them");
+        anyhow::bail!("there is no part or scenario '{name}'; ./test --list shows them");
     }
     let named: Vec<&Check> =
         all.iter().filter(|check| names.iter().any(|name| name == check.scenario)).collect();
@@ -206,14 +220,18 @@ fn choose<'a>(all: &'a [Check], options: &Options) -> anyhow::Result<Vec<&'a Che
     Ok(chosen)
 }
 
-/// Groups checks by their platform, in the order of each group's first check.
+/// Groups checks by their platform, in the order of each group's first check. The suites of all
+/// parts form one group.
 fn by_platform<'a>(checks: &[&'a Check]) -> Vec<Vec<&'a Check>> {
     let mut groups: Vec<Vec<&Check>> = Vec::new();
     for check in checks {
-        let shared = groups.iter_mut().find(|group| group[0].platform == check.platform);
-        match shared {
-            Some(group) if check.platform.is_some() => group.push(check),
-            _ => groups.push(vec![check]),
+        let runs_with = |other: &Check| match check.platform {
+            Some(_) => other.platform == check.platform,
+            None => parts::is_part(check.scenario) && parts::is_part(other.scenario),
+        };
+        match groups.iter_mut().find(|group| runs_with(group[0])) {
+            Some(group) => group.push(check),
+            None => groups.push(vec![check]),
         }
     }
     groups
@@ -223,12 +241,8 @@ fn by_platform<'a>(checks: &[&'a Check]) -> Vec<Vec<&'a Check>> {
 fn run_and_record(all: &[Check], group: &[&Check], options: &Options) -> Tally {
     let before = Record::read(all);
 
-    let (tally, outcomes) = if group[0].title == NO_PLATFORM {
-        let begun = Instant::now();
-        let tally = three_at_a_time();
-        let seconds = Some(begun.elapsed().as_secs());
-        let outcome = Outcome { check: group[0], verdict: tally.verdict(), seconds };
-        (tally, vec![outcome])
+    let (tally, outcomes) = if parts::is_part(group[0].scenario) {
+        parts::run(group)
     } else {
         run_platform(all, group, options)
     };
@@ -282,23 +296,24 @@ fn run_platform<'a>(
     (tally, Vec::new())
 }
 
-fn three_at_a_time() -> Tally {
-    let queue = Mutex::new(SUITES.iter());
-    let work = || {
-        let mut tally = Tally::default();
-        let next = || queue.lock().expect("a suite panicked").next();
-        while let Some(&(name, format, command)) = next() {
-            tally.add(Suite::new(name, format, command, SUITE_MINUTES).run());
-        }
-        tally
-    };
+#[cfg(test)]
+mod tests {
+    use clap::{Args as _, FromArgMatches as _};
 
-    std::thread::scope(|scope| {
-        let others = [scope.spawn(work), scope.spawn(work)];
-        let mut tally = work();
-        for other in others {
-            tally.add(other.join().expect("a suite panicked"));
+    use super::*;
+
+    #[test]
+    fn only_a_plain_run_forgives_a_skip_and_none_forgives_a_failure() {
+        let skipped = Tally { passed: 1, skipped: vec![String::new()], ..Tally::default() };
+        let failed = Tally { passed: 1, failed: vec![String::new()], ..Tally::default() };
+
+        for words in ["", "--strict", "rust", "core", "--promises", "--all", "--oldest=5"] {
+            let line = std::iter::once("./test").chain(words.split_whitespace());
+            let matches = Options::augment_args(clap::Command::new("test")).get_matches_from(line);
+            let options = Options::from_arg_matches(&matches).unwrap();
+
+            assert_eq!(has_succeeded(&skipped, &options), words.is_empty(), "{words}");
+            assert!(!has_succeeded(&failed, &options), "{words}");
         }
-        tally
-    })
+    }
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 use anyhow::Context as _;
 
 use super::catalogue::{CARGO_TEST, Check, PROMISED_TESTS, promised_tests, with_needs};
-use super::suite::Suite;
+use super::suite::{Rights, Suite};
 use super::tally::{Format, Tally, Verdict, reason_not_to_run};
 
 /// A platform's checks may take this many times as long as usual.
@@ -44,28 +44,36 @@ pub(super) fn suite(all: &[Check], chosen: &[&Check]) -> Suite {
         _ => unreachable!("list.txt has neither a platform nor a command for {scenario}"),
     };
 
-    let mut suite = Suite::new(platform.unwrap_or(scenario), format, &command, minutes);
+    let rights = if *scenario == "macos-types" { Rights::Account } else { Rights::Sudo };
+    let mut suite = Suite::new(platform.unwrap_or(scenario), format, rights, &command, minutes);
     if platform.is_some() {
         suite.arguments = chosen.iter().map(|check| format!("--check={}", check.title)).collect();
     }
     suite
 }
 
-/// Runs a suite of the `wanted` checks. A check that did not start has no outcome.
-pub(super) fn run<'a>(wanted: &[&'a Check], suite: &Suite) -> (Tally, Vec<Outcome<'a>>) {
+/// Runs a suite that counts as a single check.
+pub(super) fn run_as_one<'a>(check: &'a Check, suite: &Suite) -> (Tally, Outcome<'a>) {
     let begun = std::time::Instant::now();
     let mut tally = suite.run();
     if suite.name == PROMISED_TESTS && tally.is_pass() && tally.passed != promised_tests().len() {
         tally.failed.push("promises.txt names a test that does not exist".to_owned());
     }
 
-    let outcomes = if suite.format == Format::Tap {
-        outcomes(wanted, &suite.output(), &tally)
-    } else {
-        let seconds = Some(begun.elapsed().as_secs());
-        vec![Outcome { check: wanted[0], verdict: tally.verdict(), seconds }]
-    };
+    let seconds = Some(begun.elapsed().as_secs());
+    let outcome = Outcome { check, verdict: tally.verdict(), seconds };
+    (tally, outcome)
+}
 
+/// Runs a suite of the `wanted` checks. A check that did not start has no outcome.
+pub(super) fn run<'a>(wanted: &[&'a Check], suite: &Suite) -> (Tally, Vec<Outcome<'a>>) {
+    if suite.format != Format::Tap {
+        let (tally, outcome) = run_as_one(wanted[0], suite);
+        return (tally, vec![outcome]);
+    }
+
+    let mut tally = suite.run();
+    let outcomes = outcomes(wanted, &suite.output(), &tally);
     if tally.failed.is_empty() && outcomes.iter().any(|it| it.verdict == Verdict::Failed) {
         tally.failed.push(format!("{}: it ended before its last check", suite.name));
     }
@@ -162,7 +170,7 @@ mod tests {
         let functions =
             r#"ok() { echo "ok - s: $* (1 s)"; }; no() { echo "not ok - s: $* (1 s)"; }"#;
         let command = format!("{functions}; ({script})\nexit");
-        let suite = Suite::new("s", Format::Tap, &command, 0);
+        let suite = Suite::new("s", Format::Tap, Rights::Account, &command, 0);
         let suite = Suite { limit, log: directory.path().join("s.log"), ..suite };
         let all = parse("s 1 min shared", "s: a\ns: a b\ts: a");
 

@@ -1,13 +1,12 @@
 //! Which files of the checkout a scenario's results depend on.
 
 use std::collections::BTreeMap;
-use std::process::Command;
 
 use anyhow::Context as _;
 use ennead_model::sha256_hex;
 
-use super::catalogue::{NO_PLATFORM, PROMISED_TESTS};
-use super::record;
+use super::catalogue::PROMISED_TESTS;
+use super::{parts, record};
 
 const SCENARIOS: &str = "crates/ennead/tests/scenarios/";
 /// What the file of each scenario defines.
@@ -29,10 +28,9 @@ impl File {
 
 impl Sources {
     pub(super) fn read() -> anyhow::Result<Self> {
-        // The lab needs root, and the checkout may belong to another user.
-        let list = "-c safe.directory=* ls-files -z --cached --others --exclude-standard";
-        let listed = Command::new("git").args(list.split(' ')).output().context("run git")?;
-        anyhow::ensure!(listed.status.success(), "the record of results needs a Git checkout");
+        let list = "ls-files -z --cached --others --exclude-standard";
+        let listed = crate::git().args(list.split(' ')).output().context("run scripts/git")?;
+        anyhow::ensure!(listed.status.success(), "the record of results needs the package git");
 
         let mut files = BTreeMap::new();
         for path in String::from_utf8_lossy(&listed.stdout).split_terminator('\0') {
@@ -50,7 +48,7 @@ impl Sources {
     pub(super) fn hash(&self, scenario: &str) -> String {
         let mut inputs = String::new();
         for (path, file) in &self.0 {
-            if scenario == NO_PLATFORM || self.is_input(path, scenario) {
+            if parts::is_part(scenario) || self.is_input(path, scenario) {
                 inputs.extend([&file.digest, " ", path, "\n"]);
             }
         }
@@ -73,6 +71,7 @@ impl Sources {
             path == own_file || !is_private
         } else {
             let only_starts_checks = path.starts_with(".github/")
+                || path.starts_with(".ci/")
                 || (path.starts_with("xtask/") && scenario != "macos-types")
                 || (path.starts_with(SCENARIOS)
                     && extension == "txt"
@@ -125,7 +124,7 @@ mod tests {
         ] {
             let after = sources(changed);
             assert_eq!(names.map(|it| before.hash(it) == after.hash(it)), expected, "{changed}");
-            assert_ne!(before.hash(NO_PLATFORM), after.hash(NO_PLATFORM), "{changed}");
+            assert_ne!(before.hash(parts::RUST), after.hash(parts::RUST), "{changed}");
         }
     }
 }

@@ -21,18 +21,25 @@ const EXCERPT_LINES: usize = 25;
 /// The variable that names the program through which Cargo runs tests.
 const RUNNER: &str = "CARGO_TARGET_X86_64_UNKNOWN_LINUX_GNU_RUNNER";
 
-/// How the commands begin among whose tests are some that need root.
-const CARGO_TEST_WORKSPACE: &str = "cargo test --locked --workspace";
-
 /// Returns whether `./test` has found that this account is root, or can use sudo.
 fn has_root() -> bool {
     std::env::var("ENNEAD_HAS_ROOT").is_ok_and(|answer| answer == "yes")
+}
+
+/// Whether a suite may become root.
+#[derive(Clone, Copy)]
+pub(super) enum Rights {
+    /// Nothing that it starts can use sudo, not even a dependency's build script.
+    Account,
+    /// It may use sudo, and Cargo starts its tests as root. Cargo must find them compiled.
+    Sudo,
 }
 
 /// A shell command that runs tests.
 pub(super) struct Suite {
     pub(super) name: String,
     pub(super) format: Format,
+    pub(super) rights: Rights,
     pub(super) command: String,
     /// Further arguments of the command, which the shell does not interpret.
     pub(super) arguments: Vec<String>,
@@ -41,10 +48,16 @@ pub(super) struct Suite {
 }
 
 impl Suite {
-    pub(super) fn new(name: &str, format: Format, command: &str, minutes: u64) -> Self {
+    pub(super) fn new(
+        name: &str,
+        format: Format,
+        rights: Rights,
+        command: &str,
+        minutes: u64,
+    ) -> Self {
         let (limit, log) = (Duration::from_mins(minutes), format!("target/test/{name}.log").into());
         let (name, command) = (name.to_owned(), command.to_owned());
-        Self { name, format, command, arguments: Vec::new(), limit, log }
+        Self { name, format, rights, command, arguments: Vec::new(), limit, log }
     }
 
     /// Runs the command to its end, and counts its results.
@@ -79,14 +92,21 @@ impl Suite {
         // `timeout` kills a whole process group, which Ctrl-C does not reach. So `setpriv` makes
         // `timeout` get a signal when this process ends.
         let mut command = Command::new("setpriv");
+        match self.rights {
+            Rights::Account => {
+                command.arg("--no-new-privs");
+            }
+            // Cargo splits this at spaces, so it must not contain the checkout's path.
+            Rights::Sudo if has_root() => {
+                command.env(RUNNER, "scripts/as-root");
+            }
+            Rights::Sudo => {}
+        }
         command.args(["--pdeathsig", "TERM", "timeout", "--kill-after=30"]);
         command.arg(self.limit.as_secs().to_string());
         command
             .args(["sh", "-c", &format!(r#"{} "$@""#, self.command), "sh"])
             .args(&self.arguments);
-        if self.command.starts_with(CARGO_TEST_WORKSPACE) && has_root() {
-            command.env(RUNNER, std::path::absolute("scripts/as-root")?);
-        }
         let mut child =
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
 

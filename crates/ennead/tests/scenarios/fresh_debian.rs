@@ -1,5 +1,5 @@
-//! `./quickstart` at full speed, as the README writes it: in a Debian 13 that has only rustup, from
-//! an account with sudo. It compiles there. The machine is a privileged container.
+//! `./quickstart` at full speed, as the README writes it: in a bare Debian 13, from an account with
+//! sudo. It compiles there, except Kubernetes. The machine is a privileged container.
 
 use std::process::Command;
 
@@ -12,10 +12,13 @@ use super::users_machine::{Machine, Visit, build_root};
 
 pub(super) fn checks() -> Checks {
     let mut visit = Visit::new("fresh", start);
-    visit.run("`sudo ./quickstart` and a missing Rust get one hint each", |machine| {
+    visit.run("`sudo ./quickstart` gets a hint", |machine| {
         machine.answer("sudo ./quickstart").expect_code(1).expect_hint("without sudo");
-        let without_rust = machine.answer("PATH=/usr/bin CARGO_HOME=/nowhere ./quickstart");
-        without_rust.expect_code(1).expect_error("Rust").expect_hint("rustup");
+    });
+    visit.run("a missing Rust is installed", |machine| {
+        machine.answer("command -v cargo rustup").expect_code(1);
+        machine.answer("scripts/install-toolchains rust").succeeds().prints("Installing rustup");
+        machine.answer("cargo --version").succeeds();
     });
     visit.run("`./quickstart` deploys the CRM and passes its drill", |machine| {
         // Some people let nobody else read their files.
@@ -29,12 +32,12 @@ pub(super) fn checks() -> Checks {
     visit.run("without sudo, it shows a plan, and says how to get the rest", |machine| {
         // With this flag, sudo cannot become root.
         let answer = machine.answer("setpriv --no-new-privs ./quickstart").succeeds();
-        for text in ["cannot use sudo", "privileged container", "create server", "No server ran"] {
+        for text in ["cannot use sudo", "privileged container", "crm-svc-ash-2", "No server ran"] {
             assert!(answer.out.contains(text), "no {text:?} in {answer:?}");
         }
     });
     visit.run("the packages of `./test` are installed", |machine| {
-        machine.show("scripts/install-packages test");
+        machine.show("scripts/install-packages test programs lints");
         // Debian's Docker would replace Docker's.
         machine.answer("scripts/install-packages docker.io").expect_error("conflicts");
     });
