@@ -136,8 +136,12 @@ for address, application in [(("127.0.0.1", 8000), Cloud), ((ELSEWHERE, 80), App
 etcd = "etcd --data-dir /srv/etcd --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379 --cert-file /srv/leaf.pem --key-file /srv/leaf.key --trusted-ca-file /srv/ca.pem --client-cert-auth --log-level error"
 # By default, pebble rejects one good nonce in twenty at random. Three in a row delay an order by 15 minutes.
 environment = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "SSL_CERT_FILE": "/srv/ca.pem"}
-for program in [etcd, f"pebble -config /srv/pebble.json -dnsserver {SLOWEST}:53", "ennead node entry --config /srv/entry.toml"]:
-    subprocess.Popen(program.split(), env=environment, stdout=open("/srv/log", "a"), stderr=subprocess.STDOUT)
+start = lambda program: subprocess.Popen(program.split(), env=environment, stdout=open("/srv/log", "a"), stderr=subprocess.STDOUT)
+start(etcd)
+start(f"pebble -config /srv/pebble.json -dnsserver {SLOWEST}:53")
+# An order that fails is repeated only after 15 minutes.
+wait_until("the authority listens", lambda: socket.socket().connect_ex((HERE, 14000)) == 0)
+start("ennead node entry --config /srv/entry.toml")
 by_dns = {"*.example.org", "proxied.example.org", "new.example.org"}
 issued = {"shop.example.com", "www.example.org", "example.org", *by_dns}
 refused = lambda: {name: why for name, why in status()["failed_orders"].items() if name in issued}
