@@ -35,6 +35,10 @@ esac
 
 /// Returns a node that is not running yet.
 fn prepared() -> Sshd {
+    // ennead logs in to nodes as root, and only root's sshd can allow that.
+    let id = std::process::Command::new("id").arg("-u").output().unwrap();
+    assert!(id.stdout == b"0\n", "NOT RUN: this needs root");
+
     let node = Sshd::prepare();
     files::write(&node.path.join("program"), PROGRAM).unwrap();
     node

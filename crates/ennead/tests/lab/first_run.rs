@@ -1,21 +1,18 @@
 //! Tests what `drill new-project` buys and leaves behind, against a cloud that boots no servers.
 
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 
-use crate::support::{Exit, Place, command_output, preset};
+use crate::support::{Exit, Place, command_output, preset, require_a_machine_for_servers};
 
 const KINDS: [&str; 7] =
     ["servers", "floating_ips", "networks", "firewalls", "placement_groups", "ssh_keys", "zones"];
 
 /// Returns a project that is in use: it has a server, and a zone with a record.
 fn project(name: &str) -> Place {
-    assert!(
-        Command::new("curl").arg("-V").output().is_ok(),
-        "NOT RUN: the package curl is missing"
-    );
+    // The trial builds an image, which needs namespaces.
+    require_a_machine_for_servers();
     let place = Place::with_lab(name, preset("seed"), &["--remember-only"]).without_artifacts();
     let server = json!({ "name": "old", "server_type": "cx23", "image": "debian-13" });
     request(&place, "/servers", Some(&server));

@@ -168,8 +168,11 @@ impl Place {
 
     /// Spares a test whose servers never boot the build of Kubernetes and of the log store.
     pub(crate) fn without_artifacts(self) -> Self {
-        for artifact in [KUBE, LOGS] {
-            std::fs::create_dir_all(self.dir.join(NO_ARTIFACTS).join(artifact.id)).unwrap();
+        // Root looks into the first directory, and other accounts into the second.
+        for directory in [NO_ARTIFACTS, ".cache/ennead/artifacts"] {
+            for artifact in [KUBE, LOGS] {
+                std::fs::create_dir_all(self.dir.join(directory).join(artifact.id)).unwrap();
+            }
         }
         self
     }
