@@ -85,7 +85,7 @@ impl State {
         self.database.members.keys().copied().find(|node| self.is_primary(*node))
     }
 
-    /// Like `patronictl pause`: no member is promoted any more.
+    /// Disables automatic failover, like `patronictl pause`.
     pub(super) fn pause_patroni(&mut self) {
         self.etcd.put(&self.key("config"), r#"{"pause":true}"#, None);
     }

@@ -34,7 +34,7 @@ pub(crate) use running::Running;
 /// The file in which a kept place stores the name of its lab.
 const LAB_NAME: &str = "lab-name";
 
-/// The directory that stands in for the machine's artifacts, if it exists.
+/// If this directory exists, tests use it instead of the machine's artifact cache.
 const NO_ARTIFACTS: &str = "no-artifacts";
 
 /// A directory with its own spec, secrets and lab. Removed at the end, even after a failure.

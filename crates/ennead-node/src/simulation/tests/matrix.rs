@@ -26,7 +26,7 @@ const FAULTS: [Fault; 9] = [
     Fault::FrozenHaproxy,
 ];
 
-/// Visitors must be served again after this time, and nothing may move any more.
+/// The deadline for serving visitors again, and for the last failover.
 const OUTAGE_MAX: Duration = Duration::from_mins(1);
 /// A case ends when nothing has happened for this long.
 const CALM: Duration = Duration::from_secs(25);
