@@ -35,24 +35,26 @@ fn suites() -> [(&'static str, Format, Rights, String); 16] {
     use Rights::{Account, Sudo};
 
     // With the same packages and targets as `./test` has built, Cargo compiles nothing again.
-    let tests = |only: &[&str], except: &[&str]| {
+    // Some test programs have their own harness, which takes at most one word to select tests.
+    let tests = |only: &str, except: &[&str]| {
         let skips: Vec<String> = except.iter().map(|name| format!("--skip {name}")).collect();
-        format!("{CARGO_TEST} --lib --bins --tests -- {} {}", only.join(" "), skips.join(" "))
+        format!("{CARGO_TEST} --lib --bins --tests -- {only} {}", skips.join(" "))
     };
+    let servers = format!("{CARGO_TEST} --test lab -- {} --test-threads 3", IN_IMAGE.join(" "));
     let doctests = "cargo test --locked --package ennead-guard --doc";
     // `--all-targets` leaves out `real`, because `cargo test` does not run it by default.
     let clippy = "cargo clippy --locked --workspace --all-targets --test real -- -D warnings";
 
     [
-        ("programs: servers", Libtest, Sudo, tests(&IN_IMAGE, &[]) + " --test-threads 3"),
-        ("simulation: plans", Libtest, Account, tests(&[PLANS], &[])),
-        ("rust: lab", Libtest, Sudo, tests(&[WITH_A_LAB], &IN_IMAGE)),
-        ("rust: units", Libtest, Sudo, tests(&[UNITS], &[WITH_A_LAB, FAULTS])),
-        ("rust: others", Libtest, Sudo, tests(&[], &[WITH_A_LAB, UNITS, PLANS])),
+        ("programs: servers", Libtest, Sudo, servers),
+        ("simulation: plans", Libtest, Account, tests(PLANS, &[])),
+        ("rust: lab", Libtest, Sudo, tests(WITH_A_LAB, &IN_IMAGE)),
+        ("rust: units", Libtest, Sudo, tests(UNITS, &[WITH_A_LAB, FAULTS])),
+        ("rust: others", Libtest, Sudo, tests("", &[WITH_A_LAB, UNITS, PLANS])),
         // These are compiled as they run, so they must not be among the tests that may use sudo.
         ("rust: doctests", Libtest, Account, doctests.into()),
         ("lints: clippy", Status, Account, clippy.into()),
-        ("simulation: faults", Libtest, Account, tests(&[FAULTS], &[])),
+        ("simulation: faults", Libtest, Account, tests(FAULTS, &[])),
         ("programs: crm", Status, Sudo, "apps/crm/test".into()),
         ("programs: judges", Tap, Account, "lab/judges/run".into()),
         ("programs: go", Status, Account, "scripts/test-go".into()),
