@@ -8,7 +8,7 @@
 //! - Impossible results are listed too: an id acknowledged twice, a refused id in the table, or an
 //!   id in the table that was never written. Then the measurement itself cannot be trusted.
 
-use ennead_node::probe::{Ack, IdRanges};
+use ennead_node::drill_client::{Ack, IdRanges};
 use serde::Serialize;
 
 use crate::history::History;

@@ -54,7 +54,7 @@ pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> 
 /// holds up neither its next fault nor a real one.
 pub(crate) async fn reset_guards(session: &Session) -> Result<(), CommandError> {
     let Some(node) = session.spec().fleet.running(components::GUARD).next() else { return Ok(()) };
-    session.forget_acts(&node.name).await.or_exit(Exit::DrillFailed)
+    session.reset_fence_count(&node.name).await.or_exit(Exit::DrillFailed)
 }
 
 /// Waits until the whole platform is healthy.

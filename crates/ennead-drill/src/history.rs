@@ -1,6 +1,6 @@
 //! What a probe reported during one run.
 
-use ennead_node::probe::{Ack, IdRanges, Purpose, ReadAnswer};
+use ennead_node::drill_client::{Ack, IdRanges, Purpose, ReadAnswer};
 use serde::Serialize;
 
 /// The checker's input. Times are microseconds of the probe's clock.

@@ -89,7 +89,7 @@ pub trait Platform: Send + Sync {
 
     /// Resets the guards' count of fenced nodes, through a node that runs a guard. Drills make
     /// guards fence nodes, and the limit on that count must not stop the guards in the next run.
-    async fn forget_acts(&self, node: &NodeName) -> Result<(), PlatformError>;
+    async fn reset_fence_count(&self, node: &NodeName) -> Result<(), PlatformError>;
 
     /// Returns whether the cloud is a lab, which can inject faults.
     fn is_lab(&self) -> bool;

@@ -6,7 +6,7 @@ use std::sync::atomic::AtomicU64;
 use std::time::Duration;
 
 use ennead_model::{Fleet, components};
-use ennead_node::probe::{Endpoint, Login, ProbeConfig};
+use ennead_node::drill_client::{Endpoint, Login, ProbeConfig};
 
 use crate::catalogue::drill_of;
 use crate::fault::Fault;

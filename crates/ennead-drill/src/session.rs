@@ -128,7 +128,7 @@ impl Platform for Session {
         Ok(())
     }
 
-    async fn forget_acts(&self, node: &NodeName) -> Result<(), PlatformError> {
+    async fn reset_fence_count(&self, node: &NodeName) -> Result<(), PlatformError> {
         let command =
             Command::new("/usr/local/bin/ennead").args(["node", "guard", "--forget-acts"]);
         run_command(self, "reset the guards' count of fenced nodes", node, command).await?;

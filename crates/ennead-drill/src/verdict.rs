@@ -102,7 +102,7 @@ mod tests {
     fn each_exceeded_limit_fails_the_run() {
         assert!(judge(&good(), LIMIT).is_empty());
 
-        let one: ennead_node::probe::IdRanges = [4].into_iter().collect();
+        let one: ennead_node::drill_client::IdRanges = [4].into_iter().collect();
         let bad = [
             Measured { rto_us: 28_000_001, ..good() },
             Measured { lost: one.clone(), ..good() },

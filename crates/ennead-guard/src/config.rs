@@ -32,7 +32,8 @@ pub struct Config {
     /// The nodes that may be fenced: the members of the PostgreSQL cluster.
     pub databases: BTreeMap<NodeName, Database>,
     /// All nodes that run a guard, with their sites.
-    pub vantages: BTreeMap<NodeName, SiteName>,
+    #[serde(rename = "vantages")]
+    pub observers: BTreeMap<NodeName, SiteName>,
     /// Their private addresses, for heartbeats. The configuration of version 0.3.0 has none.
     #[serde(default)]
     pub addresses: BTreeMap<NodeName, Ipv4Addr>,
@@ -55,7 +56,8 @@ pub struct Config {
     /// Client URLs of the etcd members that should lead etcd while the primary is on this node,
     /// best first. Empty if no voting member of etcd runs on this node. If one does, its URL is the
     /// first in `etcd.endpoints`.
-    pub etcd_heirs: Vec<String>,
+    #[serde(rename = "etcd_heirs")]
+    pub etcd_candidates: Vec<String>,
     /// Access to etcd.
     pub etcd: Etcd,
     pub cloud: Cloud,

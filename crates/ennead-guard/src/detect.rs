@@ -17,11 +17,11 @@ pub enum Reach {
     Silent,
 }
 
-/// One vantage point's verdict on one node.
+/// One observer's verdict on one node.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// The node has not answered since this vantage point started, so the vantage point itself may
+    /// The node has not answered since this observer started, so the observer itself may
     /// be cut off.
     Unknown,
     /// The node answered the last probe.
@@ -30,13 +30,13 @@ pub enum Verdict {
     Suspect,
     /// The node missed enough probes in a row.
     Silent {
-        /// Time since the last answered probe was sent, in milliseconds of the vantage point's
+        /// Time since the last answered probe was sent, in milliseconds of the observer's
         /// clock. A duration, so no clocks of different machines are compared.
         for_ms: u64,
     },
 }
 
-/// One vantage point's view of one node.
+/// One observer's view of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Detector {
     reached_at_ms: Option<u64>,

@@ -43,7 +43,7 @@ pub struct Permitted {
     witnesses: BTreeSet<NodeName>,
     server: ServerId,
     lease: LeaseId,
-    acts: u32,
+    fences: u32,
 }
 
 /// A power-off that the cloud accepted. The server may be on or off.
@@ -155,7 +155,7 @@ impl Suspected {
             witnesses,
             server: self.server,
             lease: holder.lease,
-            acts: seen.recent_fences,
+            fences: seen.recent_fences,
         })
     }
 }
@@ -180,8 +180,8 @@ impl Permitted {
     }
 
     /// Returns the number of fences in the last ten minutes when this one was permitted.
-    pub fn acts(&self) -> u32 {
-        self.acts
+    pub fn fences(&self) -> u32 {
+        self.fences
     }
 
     /// Takes the cloud's answer, requested at `asked_ms`, that the server does not exist. That is
@@ -313,7 +313,7 @@ impl Confirmed {
     /// Creates a `Confirmed` without proof, for tests.
     #[cfg(test)]
     pub(crate) fn forged(node: NodeName, server: ServerId, lease: LeaseId, now_ms: u64) -> Self {
-        let permitted = Permitted { node, witnesses: BTreeSet::new(), server, lease, acts: 0 };
+        let permitted = Permitted { node, witnesses: BTreeSet::new(), server, lease, fences: 0 };
         let asked = permitted.accepted(ActionId(0), now_ms);
         Self { done: PowerOffDone { asked, succeeded_ms: now_ms }, looked_ms: now_ms }
     }

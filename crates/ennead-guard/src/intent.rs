@@ -74,9 +74,9 @@ pub enum Writing {
     /// is no record, or one of an earlier attempt at the same node (in [`IntentId`]'s order), and
     /// if the number of recent fences has not changed since it was read. So a late write cannot
     /// bring back an old attempt.
-    Act {
+    Fence {
         /// The number of recent fences that was read.
-        acts: u32,
+        fences: u32,
     },
     /// Adds the action's id, or writes the same record again before a power-off is retried. Written
     /// only if the record still belongs to this attempt.

@@ -106,9 +106,9 @@ pub enum Refusal {
         needed: u32,
     },
     /// The limit of fences is reached.
-    TooManyActs {
+    TooManyFences {
         /// Number of fences in the last ten minutes.
-        acts: u32,
+        fences: u32,
     },
     /// The node is silent only in tunnels, which a flood of its public link could cause.
     NoNearWitness,
@@ -141,8 +141,8 @@ impl fmt::Display for Refusal {
                 f,
                 "{ready} synchronous replicas are ready, but a promotion without data loss needs {needed}"
             ),
-            Self::TooManyActs { acts } => {
-                write!(f, "the guards fenced {acts} times in the last ten minutes: find out why")
+            Self::TooManyFences { fences } => {
+                write!(f, "the guards fenced {fences} times in the last ten minutes: find out why")
             }
             Self::NoNearWitness => {
                 write!(f, "no guard in its own site finds it silent, and it is not off")
@@ -185,7 +185,7 @@ pub fn refusals(target: &NodeName, checks: &Checks<'_>) -> Vec<Refusal> {
         reasons.push(Refusal::NoNearWitness);
     }
     if seen.recent_fences >= timing.acts_max && !checks.is_off {
-        reasons.push(Refusal::TooManyActs { acts: seen.recent_fences });
+        reasons.push(Refusal::TooManyFences { fences: seen.recent_fences });
     }
 
     let for_ms = checks.holder_since_ms.map_or(0, |since| now_ms.saturating_sub(since));

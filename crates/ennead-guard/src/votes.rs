@@ -1,11 +1,11 @@
 //! Decides from all guards' votes whether a node is dead.
 //!
-//! A vantage point is a node that runs a guard. A node is dead if at least [`WITNESSES_MIN`]
-//! vantage points in at least [`DOMAINS_MIN`] failure domains find it silent, and none finds it
-//! alive or is undecided. Only vantage points that reach etcd's majority count, because the others
+//! An observer is a node that runs a guard. A node is dead if at least [`WITNESSES_MIN`]
+//! observers in at least [`DOMAINS_MIN`] failure domains find it silent, and none finds it
+//! alive or is undecided. Only observers that reach etcd's majority count, because the others
 //! may be cut off themselves. The node's own vote never counts.
 //!
-//! There is one exception, for the loss of a whole site. If no vantage point in the node's own
+//! There is one exception, for the loss of a whole site. If no observer in the node's own
 //! failure domain belongs to the majority, all witnesses may be in one other domain, but must have
 //! found the node silent for longer (`domain_patience_ms`). With two sites, the loss of one cannot
 //! be detected in any other way. Witnesses in the node's own domain alone are never enough: the
@@ -30,27 +30,28 @@ pub const WITNESSES_MIN: usize = 2;
 /// requirement.
 pub const DOMAINS_MIN: usize = 2;
 
-/// What a vantage point writes for the others.
+/// What an observer writes for the others.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Vote {
-    /// The vantage point.
-    pub vantage: NodeName,
-    /// Increases with each vote of this vantage point, so that readers notice a new one.
+    /// The observer.
+    #[serde(rename = "vantage")]
+    pub observer: NodeName,
+    /// Increases with each vote of this observer, so that readers notice a new one.
     pub number: u64,
-    /// Whether etcd's majority recently answered this vantage point.
+    /// Whether etcd's majority recently answered this observer.
     pub in_majority: bool,
     /// Its verdict on each watched node.
     pub verdicts: BTreeMap<NodeName, Verdict>,
 }
 
-/// One vantage point's vote about one node, as the deciding guard sees it.
+/// One observer's vote about one node, as the deciding guard sees it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Ballot {
-    /// The vantage point.
-    pub vantage: NodeName,
+    /// The observer.
+    pub observer: NodeName,
     /// Its failure domain.
     pub domain: Domain,
-    /// Whether the vantage point belongs to the majority: its vote says so and is recent.
+    /// Whether the observer belongs to the majority: its vote says so and is recent.
     pub in_majority: bool,
     pub verdict: Verdict,
 }
@@ -68,7 +69,7 @@ impl Death {
         &self.node
     }
 
-    /// Returns the vantage points that found it silent.
+    /// Returns the observers that found it silent.
     pub fn witnesses(&self) -> &BTreeSet<NodeName> {
         &self.witnesses
     }
@@ -77,15 +78,15 @@ impl Death {
 /// Why there is no decision yet.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Doubt {
-    /// These vantage points missed some probes, but not enough.
+    /// These observers missed some probes, but not enough.
     Suspected(BTreeSet<NodeName>),
-    /// Too few vantage points of the majority find the node silent: only these.
+    /// Too few observers of the majority find the node silent: only these.
     FewWitnesses(BTreeSet<NodeName>),
     /// All witnesses are in one failure domain, which is not enough: it is the node's own, or a
-    /// vantage point in the node's own domain belongs to the majority but has no opinion yet.
+    /// observer in the node's own domain belongs to the majority but has no opinion yet.
     /// Contains the node's own domain.
     OneDomain(Domain),
-    /// No vantage point in the node's domain can vote, and the node has not been silent for long
+    /// No observer in the node's domain can vote, and the node has not been silent for long
     /// enough.
     DomainMayReturn {
         /// Milliseconds until it has been silent for long enough.
@@ -96,7 +97,7 @@ pub enum Doubt {
 /// The result of the votes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum Decision {
-    /// These vantage points in the majority reach the node.
+    /// These observers in the majority reach the node.
     Alive(BTreeSet<NodeName>),
     /// The votes are not enough for a decision.
     Undecided(Doubt),
@@ -118,7 +119,7 @@ pub fn is_dead(
     let mut domain_can_vote = false;
 
     for ballot in ballots {
-        if ballot.vantage == *node || !ballot.in_majority {
+        if ballot.observer == *node || !ballot.in_majority {
             continue;
         }
         if ballot.domain == watched.domain {
@@ -128,13 +129,13 @@ pub fn is_dead(
         match ballot.verdict {
             Verdict::Unknown => {}
             Verdict::Alive => {
-                alive.insert(ballot.vantage.clone());
+                alive.insert(ballot.observer.clone());
             }
             Verdict::Suspect => {
-                suspected.insert(ballot.vantage.clone());
+                suspected.insert(ballot.observer.clone());
             }
             Verdict::Silent { for_ms } => {
-                witnesses.insert(ballot.vantage.clone());
+                witnesses.insert(ballot.observer.clone());
                 witness_domains.insert(&ballot.domain);
                 shortest_silence_ms = shortest_silence_ms.min(for_ms);
             }
@@ -165,7 +166,7 @@ pub fn is_dead(
     Decision::Dead(Death { node: node.clone(), witnesses })
 }
 
-/// The last vote of each vantage point, with the earliest time at which it can have been written.
+/// The last vote of each observer, with the earliest time at which it can have been written.
 ///
 /// # Guarantees
 /// Does not rely on other machines' clocks: a vote is as old as the last read that did not contain
@@ -183,32 +184,32 @@ impl VoteBook {
         let mut previous = std::mem::take(&mut self.votes);
 
         for vote in votes {
-            let born_ms = match previous.remove(&vote.vantage) {
+            let born_ms = match previous.remove(&vote.observer) {
                 Some((old, born_ms)) if old.number == vote.number => born_ms,
                 _ => last_read_ms,
             };
-            self.votes.insert(vote.vantage.clone(), (vote, born_ms));
+            self.votes.insert(vote.observer.clone(), (vote, born_ms));
         }
 
         self.read_at_ms = Some(last_read_ms.unwrap_or(0).max(asked_ms));
     }
 
-    /// Returns each vantage point's vote about a node, at `now_ms`.
+    /// Returns each observer's vote about a node, at `now_ms`.
     pub fn ballots(
         &self,
         node: &NodeName,
         now_ms: u64,
-        vantages: &BTreeMap<NodeName, Domain>,
+        observers: &BTreeMap<NodeName, Domain>,
         timing: &Timing,
     ) -> Vec<Ballot> {
         let mut ballots = Vec::new();
         for (vote, born_ms) in self.votes.values() {
-            let Some(domain) = vantages.get(&vote.vantage) else { continue };
+            let Some(domain) = observers.get(&vote.observer) else { continue };
             let age_ms = born_ms.map(|at| now_ms.saturating_sub(at));
             let fresh = age_ms.is_some_and(|age| age <= timing.vote_max_age_ms);
 
             ballots.push(Ballot {
-                vantage: vote.vantage.clone(),
+                observer: vote.observer.clone(),
                 domain: domain.clone(),
                 in_majority: fresh && vote.in_majority,
                 verdict: vote.verdicts.get(node).copied().unwrap_or(Verdict::Unknown),

@@ -24,7 +24,7 @@ pub const TTL_S_AWAITED_MAX: u32 = 600;
 /// Not measured. Source: the cloud's DNS module for Caddy tells its users to wait this long.
 pub const DNS_DELAY_S: u32 = 30;
 /// Seconds for which a silent load balancer keeps its site's address from standbys in other sites.
-pub const ROSTER_LEASE_S: u32 = 5;
+pub const MEMBER_LEASE_S: u32 = 5;
 /// Sizes of volumes in GB. Source: the cloud's documentation of `POST /volumes`.
 pub const VOLUME_GB: std::ops::RangeInclusive<u32> = 10..=10_240;
 /// Maximum number of volumes of a server. Source: the cloud's documentation of servers.

@@ -26,11 +26,11 @@ pub struct Timing {
     /// vote is a write to etcd, so all guards together cause `1000 * guards / vote_every_ms` writes
     /// per second.
     pub vote_every_ms: u64,
-    /// Age above which a vote no longer counts. The last vote of a vantage point that died or was
+    /// Age above which a vote no longer counts. The last vote of an observer that died or was
     /// cut off counts for this long, and if it is `alive`, it delays fencing. At least three
-    /// `vote_every_ms`, or one lost write silences a healthy vantage point.
+    /// `vote_every_ms`, or one lost write silences a healthy observer.
     pub vote_max_age_ms: u64,
-    /// How long a node must be silent if no vantage point in its own failure domain can testify,
+    /// How long a node must be silent if no observer in its own failure domain can testify,
     /// because the domain is lost or cut off. A shorter time makes the failover after a site loss
     /// faster; a longer one tolerates longer interruptions between the sites. It has no effect
     /// above PostgreSQL's lease (20 s).
@@ -71,13 +71,13 @@ pub struct Timing {
     pub restore_ms: u64,
     /// How long a request to the cloud may still take effect after it was sent.
     pub doubt_ms: u64,
-    /// How often all guards together may fence a node within [`ACTS_WINDOW_MS`]. After that, a
+    /// How often all guards together may fence a node within [`FENCES_WINDOW_MS`]. After that, a
     /// replica takes over only when PostgreSQL's own lease expires.
     pub acts_max: u32,
 }
 
 /// The period to which `acts_max` applies. Source: the platform's requirement, ten minutes.
-pub const ACTS_WINDOW_MS: u64 = 600_000;
+pub const FENCES_WINDOW_MS: u64 = 600_000;
 
 impl Default for Timing {
     fn default() -> Self {
@@ -121,7 +121,7 @@ impl Timing {
         );
         must(
             self.vote_max_age_ms >= self.vote_every_ms.saturating_mul(3),
-            "vote_max_age_ms is below three vote_every_ms: a lost write would silence a healthy vantage point",
+            "vote_max_age_ms is below three vote_every_ms: a lost write would silence a healthy observer",
         );
         must(
             self.cluster_max_age_ms > self.probe_every_ms,
@@ -140,7 +140,7 @@ impl Timing {
         contradictions
     }
 
-    /// Returns the maximum time from the death of a node until a vantage point reports it as
+    /// Returns the maximum time from the death of a node until an observer reports it as
     /// silent: the node dies just after an answered probe, and the last probe waits for its full
     /// timeout.
     pub fn silent_after_ms_max(&self) -> u64 {

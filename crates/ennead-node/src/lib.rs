@@ -1,13 +1,13 @@
-//! What runs on a node: apply, confirm, observe, test, reach, audit, disks, volumes, tunnel, probe,
-//! guard, entry, restore.
+//! What runs on a node: apply, confirm, observe, test, reach, audit, disks, volumes, tunnel, guard,
+//! entry, restore, and the client of drills.
 //!
 //! To carry out an order, the operator's machine starts `ennead` on the node over SSH. That process
 //! reads the order as JSON and writes a report. It makes no choices, because an order is complete.
 //! Its state is in `/var/lib/ennead` (see [`state`]). If it is killed at any point, the same order
 //! continues from there.
 //!
-//! Other operating systems get only [`migration`] and [`probe`], because the operator's machine
-//! needs their message types.
+//! Other operating systems get only [`migration`] and [`drill_client`], because the operator's
+//! machine needs their message types.
 #![cfg_attr(
     not(target_os = "linux"),
     expect(dead_code, unused_imports, reason = "what only nodes use is left out there")
@@ -17,6 +17,8 @@
 mod action;
 #[cfg(target_os = "linux")]
 pub mod apply;
+#[cfg(target_os = "linux")]
+pub mod asset_cache;
 #[cfg(target_os = "linux")]
 pub mod audit;
 #[cfg(target_os = "linux")]
@@ -33,6 +35,7 @@ pub mod condition;
 pub mod containers;
 #[cfg(target_os = "linux")]
 pub mod disks;
+pub mod drill_client;
 #[cfg(target_os = "linux")]
 pub mod elasticsearch;
 #[cfg(target_os = "linux")]
@@ -50,15 +53,12 @@ pub mod observe;
 pub mod partial_restore;
 #[cfg(target_os = "linux")]
 pub mod pools;
-pub mod probe;
 #[cfg(target_os = "linux")]
 mod problem;
 #[cfg(target_os = "linux")]
 mod reach;
 #[cfg(target_os = "linux")]
 mod record;
-#[cfg(target_os = "linux")]
-pub mod scripts;
 #[cfg(all(test, target_os = "linux"))]
 mod simulation;
 #[cfg(target_os = "linux")]

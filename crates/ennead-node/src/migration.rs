@@ -206,7 +206,7 @@ async fn stamp(client: &Client, app: &str, digest: Option<&str>) -> Result<Vec<S
 async fn connect(url: &str) -> Result<Client, String> {
     let mut login: Config = url.parse().map_err(|_| "its URL is not valid".to_owned())?;
     let ca = files::read_text(CA_PATH.into()).map_err(|error| error.to_string())?;
-    let tls = crate::probe::tls(ca.unwrap_or_default().as_bytes())?;
+    let tls = crate::drill_client::tls(ca.unwrap_or_default().as_bytes())?;
 
     let connected = login.ssl_mode(SslMode::Require).connect(tls).await;
     let (client, connection) = connected.map_err(|error| with_causes(&error))?;

@@ -164,7 +164,7 @@ impl Logins<'_> {
         let read = |path: &Utf8Path| files::read(path).map(Option::unwrap_or_default);
         let chain: Result<_, _> = CertificateDer::pem_slice_iter(&read(certificate)?).collect();
         let key = PrivateKeyDer::from_pem_slice(&read(key)?).map_err(Error::new)?;
-        let tls = crate::probe::trusting(&read(CA_PATH.into())?).map_err(Error::new)?;
+        let tls = crate::drill_client::trusting(&read(CA_PATH.into())?).map_err(Error::new)?;
         let tls = tls.with_client_auth_cert(chain.map_err(Error::new)?, key).map_err(Error::new)?;
         Connection::open(&config, MakeRustlsConnect::new(tls)).await
     }

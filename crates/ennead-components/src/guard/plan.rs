@@ -58,12 +58,12 @@ struct Config<'a> {
     address: Ipv4Addr,
     leaders: Vec<&'a str>,
     databases: Vec<Database<'a>>,
-    vantages: Vec<&'a Node>,
+    observers: Vec<&'a Node>,
     balancers: Vec<&'a str>,
     workers: Vec<Worker<'a>>,
     socket: Option<&'a str>,
     endpoints: Vec<String>,
-    heirs: Vec<String>,
+    candidates: Vec<String>,
     ca: &'a str,
     client: Purpose<'a>,
     lease_s: u32,
@@ -139,7 +139,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         address: node.address,
         leaders: leaders.map(|guard| guard.name.as_str()).collect(),
         databases: databases.collect(),
-        vantages: fleet.running(NAME).collect(),
+        observers: fleet.running(NAME).collect(),
         balancers: fleet
             .running(components::HAPROXY)
             .map(|balancer| balancer.name.as_str())
@@ -147,7 +147,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         workers: workers(context, node),
         socket: node.components.contains(components::HAPROXY).then_some(haproxy::SOCKET),
         endpoints: etcd::client_urls(context, node),
-        heirs: heirs(context, node),
+        candidates: candidates(context, node),
         ca: CA_PATH,
         client: CLIENT,
         lease_s: options.lease_s,
@@ -185,19 +185,19 @@ fn workers<'a>(context: &'a Context<'_>, node: &Node) -> Vec<Worker<'a>> {
 /// Returns the client URLs of the voters that should lead etcd if this node has the primary. Voters
 /// without a database come first. Among equals, those in the site with the most voters come first,
 /// because they reach a majority fastest.
-fn heirs(context: &Context<'_>, node: &Node) -> Vec<String> {
+fn candidates(context: &Context<'_>, node: &Node) -> Vec<String> {
     let voters: Vec<&Node> = context.fleet.running(components::ETCD).collect();
     if !voters.iter().any(|voter| voter.name == node.name) {
         return Vec::new();
     }
 
     let in_site = |voter: &Node| voters.iter().filter(|other| other.site == voter.site).count();
-    let mut heirs: Vec<&Node> =
+    let mut candidates: Vec<&Node> =
         voters.iter().copied().filter(|voter| voter.name != node.name).collect();
-    heirs.sort_by_key(|voter| {
+    candidates.sort_by_key(|voter| {
         (voter.components.contains(components::POSTGRES), Reverse(in_site(voter)))
     });
-    heirs.into_iter().map(|voter| etcd::DATABASE.client_url(voter)).collect()
+    candidates.into_iter().map(|voter| etcd::DATABASE.client_url(voter)).collect()
 }
 
 #[cfg(test)]

@@ -12,7 +12,7 @@ use ennead_components::PODS_ADDRESS;
 use ennead_components::haproxy::{READ_PORT, WRITE_PORT};
 use ennead_components::pooler;
 use ennead_model::{Ref, RefKind, RefResolver};
-use ennead_node::probe::{Login, Password};
+use ennead_node::drill_client::{Login, Password};
 use ennead_platform::Global;
 use ennead_platform::session::{Session, nothing_yet};
 use ennead_terminal::error::{CommandError, OrExit};

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, now};
 use ennead_model::NodeName;
-use ennead_node::probe::ProbeConfig;
+use ennead_node::drill_client::ProbeConfig;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ennead_host::clock::{DeadlineError, Stopwatch, now, wait_sparingly};
 use ennead_model::inventory::Scope;
 use ennead_model::{Fleet, Inventory, Node, NodeName};
-use ennead_node::probe::{Endpoint, ProbeConfig};
+use ennead_node::drill_client::{Endpoint, ProbeConfig};
 use futures::future::join_all;
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -152,7 +152,7 @@ impl<'a> Rehearsal<'a> {
     async fn prepare(&mut self) -> Result<Plan, RunError> {
         if let Some(node) = self.fleet().running(GUARD).next() {
             self.say("resetting the guards' count of fenced nodes");
-            self.platform.forget_acts(&node.name).await?;
+            self.platform.reset_fence_count(&node.name).await?;
         }
 
         self.say("checking that everything is healthy");

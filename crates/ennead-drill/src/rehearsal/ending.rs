@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use ennead_host::clock::wait_until;
 use ennead_model::{Fleet, Inventory, Node, NodeName, Role, components};
-use ennead_node::probe::{IdRanges, ProbeConfig};
+use ennead_node::drill_client::{IdRanges, ProbeConfig};
 use tokio_util::sync::CancellationToken;
 
 use super::RunError;

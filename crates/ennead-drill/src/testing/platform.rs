@@ -9,7 +9,7 @@ use ennead_host::FakeHost;
 use ennead_host::clock::pause_for;
 use ennead_model::inventory::Scope;
 use ennead_model::{Health, Inventory, Known, NodeFacts, NodeName, components};
-use ennead_node::probe::{Login, Password};
+use ennead_node::drill_client::{Login, Password};
 use tokio::io::{AsyncWriteExt as _, BufReader};
 
 use super::{Database, fleet, healthy, name};
@@ -245,7 +245,7 @@ impl Platform for FakePlatform {
         Ok(())
     }
 
-    async fn forget_acts(&self, node: &NodeName) -> Result<(), PlatformError> {
+    async fn reset_fence_count(&self, node: &NodeName) -> Result<(), PlatformError> {
         self.world.lock().unwrap().calls.push(format!("forget acts {node}"));
         Ok(())
     }
@@ -305,7 +305,9 @@ impl Platform for FakePlatform {
         let host = FakeHost::new("probe").file(CA, &self.database.ca_pem);
 
         let task = tokio::spawn(async move {
-            ennead_node::probe::run(&host, BufReader::new(input), &mut output).await.unwrap();
+            ennead_node::drill_client::run(&host, BufReader::new(input), &mut output)
+                .await
+                .unwrap();
             output.shutdown().await.unwrap();
         });
 

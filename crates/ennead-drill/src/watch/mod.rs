@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, wait_until};
-use ennead_node::probe::{
+use ennead_node::drill_client::{
     Ack, Endpoint, IdRanges, Mode, ProbeConfig, ProbeEvent, ProbeLine, Purpose, ReadAnswer, Summary,
 };
 use thiserror::Error;

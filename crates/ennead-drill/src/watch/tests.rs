@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use ennead_host::clock::Stopwatch;
-use ennead_node::probe::ProbeConfig;
+use ennead_node::drill_client::ProbeConfig;
 
 use super::{Watch, read_back};
 use crate::checker::{Measured, check_history};

@@ -45,7 +45,7 @@ pub struct Settings {
     /// The nodes that may be fenced: the members of the PostgreSQL cluster.
     pub nodes: BTreeMap<NodeName, Watched>,
     /// All nodes that run a guard, with their failure domains. See [`crate::words::domains`].
-    pub vantages: BTreeMap<NodeName, Domain>,
+    pub observers: BTreeMap<NodeName, Domain>,
     /// The timings.
     pub timing: Timing,
 }

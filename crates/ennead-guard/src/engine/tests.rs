@@ -39,7 +39,7 @@ impl Bench {
         let settings = Settings {
             own: name("g"),
             nodes: [(name("p"), watched(1, "east")), (name("r"), watched(2, "west"))].into(),
-            vantages: [(name("g"), site("east")), (name("w"), site("west"))].into(),
+            observers: [(name("g"), site("east")), (name("w"), site("west"))].into(),
             timing: Timing::default(),
         };
 
@@ -111,14 +111,14 @@ impl Bench {
                     if self.alive { Verdict::Alive } else { Verdict::Silent { for_ms: 1 } };
                 let verdicts = [(name("p"), verdict)].into();
                 let vote =
-                    Vote { vantage: name("w"), number: self.now_ms, in_majority: true, verdicts };
+                    Vote { observer: name("w"), number: self.now_ms, in_majority: true, verdicts };
                 Event::VotesRead { request, votes: Some(vec![vote]) }
             }
             Command::ReadCluster { request } => {
                 Event::ClusterRead { request, seen: Some(Box::new(self.seen.clone())) }
             }
             Command::WriteIntent { request, intent, writing } => {
-                let is_note = !matches!(writing, Writing::Act { .. });
+                let is_note = !matches!(writing, Writing::Fence { .. });
                 let is_later = self.seen.intent.as_ref().is_none_or(|open| open.id < intent.id);
                 if !is_note && !is_later {
                     return Some(Event::IntentWritten { request, written: Written::No });
@@ -364,7 +364,7 @@ fn silence_in_the_tunnels_alone_switches_no_running_server_off() {
     ] {
         let mut bench = Bench::new();
         let third = Domain::Site(SiteName::new("north").unwrap());
-        Arc::make_mut(&mut bench.guard.settings).vantages.insert(name("g"), third);
+        Arc::make_mut(&mut bench.guard.settings).observers.insert(name("g"), third);
         (bench.status, bench.seen.is_stalled, bench.alive) = (status, is_stalled, false);
         bench.run(5_000);
         assert_eq!(bench.sent().contains(&"power off"), is_fenced, "{status:?}, {is_stalled}");

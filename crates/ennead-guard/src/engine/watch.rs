@@ -98,9 +98,9 @@ impl Guard {
         voted.at_ms = Some(now_ms);
         voted.verdicts.clone_from(&verdicts);
 
-        let vantage = self.settings.own.clone();
+        let observer = self.settings.own.clone();
         out.push(Command::WriteVote {
-            vote: Vote { vantage, number: voted.number, in_majority, verdicts },
+            vote: Vote { observer, number: voted.number, in_majority, verdicts },
         });
     }
 
@@ -198,7 +198,7 @@ impl Guard {
         let timing = &self.settings.timing;
         if refusals
             .iter()
-            .all(|it| matches!(it, Refusal::TooManyActs { .. } | Refusal::NoNearWitness))
+            .all(|it| matches!(it, Refusal::TooManyFences { .. } | Refusal::NoNearWitness))
             && self.state.seen.as_ref().is_some_and(|seen| !seen.is_stalled)
             && self.state.off_poll.is_due(now_ms, timing.restore_poll_ms, timing.api_ms)
         {
@@ -214,10 +214,10 @@ impl Guard {
         watched: &Watched,
         now_ms: u64,
     ) -> Result<Permitted, Vec<Refusal>> {
-        let Settings { vantages, timing, .. } = &*self.settings;
+        let Settings { observers, timing, .. } = &*self.settings;
         // Servers are domains only if all are in one site.
         let has_near_witness = matches!(watched.domain, Domain::Server(_))
-            || death.witnesses().iter().any(|it| vantages.get(it) == Some(&watched.domain));
+            || death.witnesses().iter().any(|it| observers.get(it) == Some(&watched.domain));
         let is_off = self.state.seen_off.is_some_and(|(server, at_ms)| {
             server == watched.server && now_ms.saturating_sub(at_ms) <= timing.sighting_max_age_ms
         });
@@ -267,27 +267,27 @@ impl Guard {
 
     /// Returns whether this guard is idle and another eligible one votes, so that the other can
     /// take over the leadership.
-    pub fn has_heir(&self, now_ms: u64, leaders: &BTreeSet<NodeName>) -> bool {
+    pub fn has_candidate(&self, now_ms: u64, leaders: &BTreeSet<NodeName>) -> bool {
         if !matches!(self.state.phase, Phase::Watching) {
             return false;
         }
 
-        let Settings { own, vantages, timing, .. } = &*self.settings;
-        let ballots = self.state.book.ballots(own, now_ms, vantages, timing);
+        let Settings { own, observers, timing, .. } = &*self.settings;
+        let ballots = self.state.book.ballots(own, now_ms, observers, timing);
         ballots.iter().any(|ballot| {
-            ballot.in_majority && ballot.vantage != *own && leaders.contains(&ballot.vantage)
+            ballot.in_majority && ballot.observer != *own && leaders.contains(&ballot.observer)
         })
     }
 
     /// Returns the result of all votes, including this guard's own.
     pub(super) fn decide(&self, node: &NodeName, watched: &Watched, now_ms: u64) -> Decision {
-        let Settings { own, vantages, timing, .. } = &*self.settings;
-        let mut ballots = self.state.book.ballots(node, now_ms, vantages, timing);
-        ballots.retain(|ballot| ballot.vantage != *own);
+        let Settings { own, observers, timing, .. } = &*self.settings;
+        let mut ballots = self.state.book.ballots(node, now_ms, observers, timing);
+        ballots.retain(|ballot| ballot.observer != *own);
 
-        if let Some(domain) = vantages.get(own) {
+        if let Some(domain) = observers.get(own) {
             ballots.push(Ballot {
-                vantage: own.clone(),
+                observer: own.clone(),
                 domain: domain.clone(),
                 in_majority: self.in_majority(now_ms),
                 verdict: self.verdict(node, now_ms),
@@ -309,7 +309,7 @@ impl Guard {
             What::Fencing { witnesses: permitted.witnesses().clone(), lease: permitted.lease() };
         out.push(record(permitted.node().clone(), what));
 
-        let writing = Writing::Act { acts: permitted.acts() };
+        let writing = Writing::Fence { fences: permitted.fences() };
         self.write_intent(permitted, intent, writing, now_ms, now_ms, out);
     }
 

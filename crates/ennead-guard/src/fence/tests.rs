@@ -17,7 +17,7 @@ fn asked() -> PowerOffAsked {
         witnesses: BTreeSet::new(),
         server: SERVER,
         lease: LEASE,
-        acts: 0,
+        fences: 0,
     };
     permitted.accepted(ACTION, 1_000)
 }

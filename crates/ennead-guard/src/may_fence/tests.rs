@@ -127,7 +127,7 @@ fn in_quorum_mode_the_candidate_needs_others_to_compare_with() {
 #[test]
 fn a_third_fence_in_ten_minutes_is_refused() {
     assert_eq!(with_seen(|seen| seen.recent_fences = 1), []);
-    assert_eq!(with_seen(|seen| seen.recent_fences = 2), [Refusal::TooManyActs { acts: 2 }]);
+    assert_eq!(with_seen(|seen| seen.recent_fences = 2), [Refusal::TooManyFences { fences: 2 }]);
 }
 
 #[test]

@@ -157,15 +157,15 @@ impl World {
         let now_ms = self.now_ms();
         self.witness.probed(now_ms, reach);
 
-        let vantage = NodeName::new("s").unwrap();
+        let observer = NodeName::new("s").unwrap();
         let verdicts = [(node(0), self.witness.verdict(now_ms, &timing()))].into();
         let vote = Vote {
-            vantage: vantage.clone(),
+            observer: observer.clone(),
             number: u64::from(self.tick),
             in_majority: true,
             verdicts,
         };
-        Rc::make_mut(&mut self.votes).insert(vantage, vote);
+        Rc::make_mut(&mut self.votes).insert(observer, vote);
     }
 
     fn elect(&mut self) {

@@ -43,7 +43,7 @@ impl World {
             }
             Command::WriteVote { vote } => {
                 if in_majority {
-                    Rc::make_mut(&mut self.votes).insert(vote.vantage.clone(), vote);
+                    Rc::make_mut(&mut self.votes).insert(vote.observer.clone(), vote);
                 }
             }
             Command::ReadCluster { .. } if self.reads_are_messages => self.send(guard, command),
@@ -113,7 +113,7 @@ impl World {
             streaming: streaming.map(|guard| node(guard + 1)).collect(),
             paused: false,
             maintenance: self.maintenance,
-            recent_fences: self.acts,
+            recent_fences: self.fences,
             intent: self.intent.clone(),
             is_stalled: false,
         }
@@ -173,12 +173,12 @@ impl World {
             Command::WriteIntent { request, intent, writing } => {
                 let fits = leads(self, intent.id.term)
                     && match writing {
-                        Writing::Act { acts } => {
+                        Writing::Fence { fences } => {
                             let free = self
                                 .intent
                                 .as_ref()
                                 .is_none_or(|open| open.node == intent.node && open.id < intent.id);
-                            free && acts == self.acts
+                            free && fences == self.fences
                         }
                         Writing::Note | Writing::Uncount => {
                             self.intent.as_ref().is_some_and(|open| open.id == intent.id)
@@ -186,7 +186,7 @@ impl World {
                     };
 
                 if fits {
-                    self.acts += u32::from(matches!(writing, Writing::Act { .. }));
+                    self.fences += u32::from(matches!(writing, Writing::Fence { .. }));
                     self.intent = Some(intent);
                 }
                 Event::IntentWritten { request, written: yes(fits) }

@@ -77,7 +77,7 @@ fn nothing_goes_wrong_with_one_fault_when_reads_are_late_too() {
 #[test]
 fn a_third_fence_in_ten_minutes_does_not_happen() {
     let mut world = Beginning::Hangs.world(1);
-    (world.acts, world.power_offs) = (2, 2);
+    (world.fences, world.power_offs) = (2, 2);
     assert_eq!(explore(vec![world], HORIZON + 104).violation, None);
 }
 

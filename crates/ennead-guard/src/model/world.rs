@@ -134,7 +134,7 @@ pub(super) struct World {
     pub(super) election: Option<(usize, u32)>,
     pub(super) term: u64,
     pub(super) intent: Option<Intent>,
-    pub(super) acts: u32,
+    pub(super) fences: u32,
     pub(super) votes: Rc<BTreeMap<NodeName, Vote>>,
     pub(super) witness: Detector,
     pub(super) pool: Vec<Message>,
@@ -202,7 +202,7 @@ fn settings(own: usize) -> Settings {
     Settings {
         own: node(own),
         nodes: (0..3).map(watched).collect(),
-        vantages: [
+        observers: [
             (node(1), sites[1].clone()),
             (node(2), sites[2].clone()),
             (witness, site("west")),
@@ -248,7 +248,7 @@ impl World {
             election: None,
             term: 0,
             intent: None,
-            acts: 0,
+            fences: 0,
             votes: Rc::default(),
             witness: Detector::default(),
             pool: Vec::new(),
@@ -279,7 +279,7 @@ impl World {
         let truth = (self.tick, self.budget, &self.target, self.target_side, self.guard_side);
         let postgres = (self.leader, &self.leases, self.next_lease);
         let cloud = (&self.actions, self.next_action, self.api_is_down, self.was_switched_on);
-        let etcd = (self.election, self.term, &self.intent, self.acts, self.maintenance);
+        let etcd = (self.election, self.term, &self.intent, self.fences, self.maintenance);
         let votes = (&*self.votes, &self.witness);
         let rest = (&self.pool, self.power_offs, self.seen, &self.violation);
         let guards = [self.guards[0].bits(), self.guards[1].bits()];

@@ -16,8 +16,8 @@ fn site(text: &str) -> Domain {
     Domain::Site(SiteName::new(text).unwrap())
 }
 
-fn ballot(vantage: &str, domain: &str, verdict: Verdict) -> Ballot {
-    Ballot { vantage: name(vantage), domain: site(domain), in_majority: true, verdict }
+fn ballot(observer: &str, domain: &str, verdict: Verdict) -> Ballot {
+    Ballot { observer: name(observer), domain: site(domain), in_majority: true, verdict }
 }
 
 fn outside(mut ballot: Ballot) -> Ballot {
@@ -89,7 +89,7 @@ fn a_lost_site_is_detected_from_the_other_one_after_a_longer_silence() {
 }
 
 #[test]
-fn a_vantage_point_in_the_nodes_domain_without_an_opinion_still_prevents_the_exception() {
+fn an_observer_in_the_nodes_domain_without_an_opinion_still_prevents_the_exception() {
     let ballots = [
         ballot("e", "east", Verdict::Unknown),
         ballot("a", "west", LONG_SILENT),
@@ -110,12 +110,12 @@ fn a_suspicion_delays_the_decision() {
 
 fn vote(number: u64) -> Vec<Vote> {
     let verdicts = [(name("p"), SILENT)].into();
-    vec![Vote { vantage: name("a"), number, in_majority: true, verdicts }]
+    vec![Vote { observer: name("a"), number, in_majority: true, verdicts }]
 }
 
 fn counts(book: &VoteBook, now_ms: u64) -> bool {
-    let vantages = [(name("a"), site("east"))].into();
-    let ballots = book.ballots(&name("p"), now_ms, &vantages, &Timing::default());
+    let observers = [(name("a"), site("east"))].into();
+    let ballots = book.ballots(&name("p"), now_ms, &observers, &Timing::default());
     ballots.iter().any(|ballot| ballot.in_majority)
 }
 

@@ -118,6 +118,6 @@ async fn log_in() -> Result<Connection, Error> {
     config.user(APP).dbname(APP).password(password.trim_end_matches('\n'));
 
     let ca = files::read(CA_PATH.into())?.unwrap_or_default();
-    let tls = crate::probe::trusting(&ca).map_err(Error::new)?.with_no_client_auth();
+    let tls = crate::drill_client::trusting(&ca).map_err(Error::new)?.with_no_client_auth();
     Connection::open(&config, MakeRustlsConnect::new(tls)).await
 }

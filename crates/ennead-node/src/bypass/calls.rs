@@ -14,7 +14,7 @@ use reqwest::Method;
 use tokio::sync::watch::{self, Receiver, Sender};
 
 use super::rules::{self, Services};
-use super::{CLOSE, State, States, are_well, execute, wait_for_change};
+use super::{CLOSE, State, States, are_healthy, execute, wait_for_change};
 use crate::world::World;
 
 /// Where containerd keeps the pods' network namespaces.
@@ -33,11 +33,11 @@ pub(super) async fn steer(world: &dyn World, login: &[Utf8PathBuf; 2], states: R
     tokio::join!(follow(login, states.clone(), &sender), enforce(world, states, services));
 }
 
-/// Reads the services while a worker is not well.
+/// Reads the services while a worker is not healthy.
 async fn follow(login: &[Utf8PathBuf; 2], mut changes: Receiver<States>, to: &Sender<Services>) {
     loop {
         let states = changes.borrow_and_update().clone();
-        let read = if are_well(&states) { Ok(Services::new()) } else { list(login).await };
+        let read = if are_healthy(&states) { Ok(Services::new()) } else { list(login).await };
         let is_idle = read.as_ref().is_ok_and(|it| rules::detours(it, &states).is_empty());
 
         match read {
@@ -91,7 +91,7 @@ async fn enforce(
 
 /// Closes the connections of this node's pods that may never end; `None` if that fails.
 async fn close(world: &dyn World, states: &States, detours: &Services) -> Option<()> {
-    if states.iter().all(|(_, state)| *state < State::Blamed) {
+    if states.iter().all(|(_, state)| *state < State::Partitioned) {
         return Some(());
     }
 

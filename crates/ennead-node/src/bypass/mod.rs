@@ -38,7 +38,7 @@ pub async fn run(path: &str) -> std::io::Result<()> {
 
 /// Never returns.
 pub(crate) async fn run_in(world: &dyn World, settings: &Settings) {
-    let states: States = settings.workers.iter().map(|it| (it.clone(), State::Well)).collect();
+    let states: States = settings.workers.iter().map(|it| (it.clone(), State::Healthy)).collect();
     let (sender, states) = watch::channel(states);
     let steer = async {
         match &settings.login {
@@ -46,10 +46,10 @@ pub(crate) async fn run_in(world: &dyn World, settings: &Settings) {
             None => Box::pin(requests::steer(world, states)).await,
         }
     };
-    tokio::join!(judge(world, settings, &sender), steer);
+    tokio::join!(check_workers(world, settings, &sender), steer);
 }
 
-async fn judge(world: &dyn World, settings: &Settings, sender: &watch::Sender<States>) {
+async fn check_workers(world: &dyn World, settings: &Settings, sender: &watch::Sender<States>) {
     let mut pingers: Vec<_> = settings.workers.iter().map(|_| Pinger::default()).collect();
     let mut bad = BTreeSet::new();
 
@@ -62,7 +62,7 @@ async fn judge(world: &dyn World, settings: &Settings, sender: &watch::Sender<St
             let mut has_changed = false;
             for ((worker, old), pinger) in states.iter_mut().zip(&mut pingers) {
                 let by_guards =
-                    if bad.contains(&worker.name) { State::Blamed } else { State::Well };
+                    if bad.contains(&worker.name) { State::Partitioned } else { State::Healthy };
                 let state = pinger.round(world, settings.address, worker.address).max(by_guards);
                 if state != *old {
                     tracing::info!(worker = %worker.name, ?state, "its network has changed");
@@ -75,12 +75,12 @@ async fn judge(world: &dyn World, settings: &Settings, sender: &watch::Sender<St
     }
 }
 
-fn are_well(states: &States) -> bool {
-    states.iter().all(|(_, state)| *state == State::Well)
+fn are_healthy(states: &States) -> bool {
+    states.iter().all(|(_, state)| *state == State::Healthy)
 }
 
-fn silent(states: &States) -> impl Iterator<Item = &Worker> {
-    states.iter().filter(|(_, state)| *state == State::Silent).map(|(worker, _)| worker)
+fn unreachable(states: &States) -> impl Iterator<Item = &Worker> {
+    states.iter().filter(|(_, state)| *state == State::Unreachable).map(|(worker, _)| worker)
 }
 
 /// Waits until the value changes, but no longer than `limit`.

@@ -9,23 +9,23 @@ use std::net::Ipv4Addr;
 use crate::world::{Ping, World};
 
 pub(super) const PER_SECOND: u32 = 8;
-/// A worker is silent after this many rounds without an answer: 1.5 s.
-const SILENT_ROUNDS: usize = 12;
-/// Its network is bad if [`LOST_MIN`] answers are missing in this many rounds: a tenth in 10 s.
+/// A worker is unreachable after this many rounds without an answer: 1.5 s.
+const UNREACHABLE_ROUNDS: usize = 12;
+/// It is lossy if [`LOST_MIN`] answers are missing in this many rounds: a tenth in 10 s.
 const ROUNDS_KEPT: usize = 80;
 const LOST_MIN: usize = 8;
 
 /// A worker's network, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum State {
-    Well,
+    Healthy,
     /// It gets new traffic only if no better worker can serve.
-    Bad,
+    Lossy,
     /// The guards blame its network. It may answer this node and yet reach no database, so open
     /// connections are closed if a better worker can serve.
-    Blamed,
+    Partitioned,
     /// All open connections to its applications are closed.
-    Silent,
+    Unreachable,
 }
 
 #[derive(Default)]
@@ -54,12 +54,12 @@ impl Pinger {
             self.answers.truncate(ROUNDS_KEPT);
         }
 
-        if self.answers.iter().take_while(|it| **it == 0).count() >= SILENT_ROUNDS {
-            State::Silent
+        if self.answers.iter().take_while(|it| **it == 0).count() >= UNREACHABLE_ROUNDS {
+            State::Unreachable
         } else if self.answers.iter().sum::<usize>() + LOST_MIN <= self.answers.len() {
-            State::Bad
+            State::Lossy
         } else {
-            State::Well
+            State::Healthy
         }
     }
 }
@@ -71,16 +71,16 @@ mod tests {
     #[test]
     fn only_unbroken_silence_after_an_answer_is_silence() {
         for (rounds, expected) in [
-            ("0".repeat(99), State::Well),
-            (format!("1{}", "0".repeat(11)), State::Bad),
-            (format!("1{}", "0".repeat(12)), State::Silent),
-            (format!("1{}", "0".repeat(200)), State::Silent),
-            (format!("1{}1", "0".repeat(200)), State::Bad),
-            (format!("1{}{}", "0".repeat(200), "1".repeat(80)), State::Well),
-            ("11110".repeat(20), State::Bad),
-            ("00005".repeat(20), State::Well),
+            ("0".repeat(99), State::Healthy),
+            (format!("1{}", "0".repeat(11)), State::Lossy),
+            (format!("1{}", "0".repeat(12)), State::Unreachable),
+            (format!("1{}", "0".repeat(200)), State::Unreachable),
+            (format!("1{}1", "0".repeat(200)), State::Lossy),
+            (format!("1{}{}", "0".repeat(200), "1".repeat(80)), State::Healthy),
+            ("11110".repeat(20), State::Lossy),
+            ("00005".repeat(20), State::Healthy),
         ] {
-            let (mut pinger, mut state) = (Pinger::default(), State::Well);
+            let (mut pinger, mut state) = (Pinger::default(), State::Healthy);
             for digit in rounds.bytes() {
                 state = pinger.note(usize::from(digit - b'0'));
             }

@@ -13,7 +13,7 @@ use ennead_host::Command;
 use ennead_host::clock::Stopwatch;
 use tokio::sync::watch::Receiver;
 
-use super::{CLOSE, State, States, are_well, execute, silent, wait_for_change};
+use super::{CLOSE, State, States, are_healthy, execute, unreachable, wait_for_change};
 use crate::haproxy::{Haproxy, HaproxyError, Server};
 use crate::world::World;
 
@@ -32,19 +32,19 @@ pub(super) async fn steer(world: &dyn World, mut changes: Receiver<States>) {
 
     loop {
         let states = changes.borrow_and_update().clone();
-        if !is_clean || !are_well(&states) {
+        if !is_clean || !are_healthy(&states) {
             let drained = drain(world, &states).await.inspect_err(|error| tracing::debug!(%error));
-            is_clean = drained.is_ok() && are_well(&states);
+            is_clean = drained.is_ok() && are_healthy(&states);
         }
 
         let (first, last) = NODE_PORTS.into_inner();
         let before = std::mem::take(&mut closed);
-        if silent(&states).count() < states.len() {
+        if unreachable(&states).count() < states.len() {
             last_answer = Stopwatch::start();
         }
         let is_patient =
-            silent(&states).count() == states.len() && last_answer.elapsed() < PATIENCE;
-        for address in silent(&states).filter(|_| !is_patient).map(|worker| worker.address) {
+            unreachable(&states).count() == states.len() && last_answer.elapsed() < PATIENCE;
+        for address in unreachable(&states).filter(|_| !is_patient).map(|worker| worker.address) {
             let filter = format!("dst {address} and dport >= :{first} and dport <= :{last}");
             if before.contains(&address) || close(world, filter).await.is_some() {
                 closed.insert(address);
@@ -59,7 +59,7 @@ async fn drain(world: &dyn World, states: &States) -> Result<(), HaproxyError> {
     let servers = haproxy.servers().await?;
     let state_of = |name: &str| {
         let found = states.iter().find(|(worker, _)| worker.name.as_str() == name);
-        found.map_or(State::Well, |(_, state)| *state)
+        found.map_or(State::Healthy, |(_, state)| *state)
     };
 
     for Change { server, address, mode } in changes(&servers, state_of) {
@@ -80,7 +80,7 @@ async fn drain(world: &dyn World, states: &States) -> Result<(), HaproxyError> {
 fn connections_to(address: &str, states: &States) -> Option<String> {
     let address: SocketAddrV4 = address.parse().ok()?;
     let (_, state) = states.iter().find(|(worker, _)| worker.address == *address.ip())?;
-    (*state == State::Blamed).then(|| format!("dst {address}"))
+    (*state == State::Partitioned).then(|| format!("dst {address}"))
 }
 
 async fn close(world: &dyn World, filter: String) -> Option<String> {
@@ -140,7 +140,7 @@ fn changes(servers: &[Server], state_of: impl Fn(&str) -> State) -> Vec<Change> 
         });
         let mode = match state {
             _ if !has_better => Mode::Ready,
-            State::Blamed => Mode::Off,
+            State::Partitioned => Mode::Off,
             _ => Mode::Drained,
         };
         if mode != old {
@@ -159,12 +159,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn haproxy_can_have_only_connections_to_a_blamed_worker_closed() {
+    fn haproxy_can_have_only_connections_to_a_partitioned_worker_closed() {
         let worker = |name: &str, last| {
             let address = [10, 0, 0, last].into();
             Worker { name: name.parse().unwrap(), address, is_far: false, pods: None }
         };
-        let states = vec![(worker("n1", 1), State::Blamed), (worker("n2", 2), State::Well)];
+        let states = vec![(worker("n1", 1), State::Partitioned), (worker("n2", 2), State::Healthy)];
 
         assert_eq!(connections_to("10.0.0.1:30001", &states).unwrap(), "dst 10.0.0.1:30001");
         for address in ["10.0.0.2:30001", "10.0.0.9:2379", "10.0.0.1/0:5432", "10.0.0.1:*"] {
@@ -173,18 +173,18 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_worker_is_avoided_only_while_a_better_one_serves() {
-        use State::{Bad, Blamed, Well};
+    fn a_lossy_worker_is_avoided_only_while_a_better_one_serves() {
+        use State::{Healthy, Lossy, Partitioned};
 
         for (states, first, second, expected) in [
-            ([Bad, Well], "2 0", "2 0", Some(Mode::Drained)),
-            ([Bad, Well], "2 8", "2 0", None),
-            ([Bad, Well], "2 8", "0 0", Some(Mode::Ready)),
-            ([Bad, Bad], "2 0", "2 0", None),
-            ([Well, Well], "2 8", "2 0", Some(Mode::Ready)),
-            ([Blamed, Well], "2 8", "2 0", Some(Mode::Off)),
-            ([Blamed, Well], "0 1", "2 0", None),
-            ([Blamed, Well], "0 1", "0 0", Some(Mode::Ready)),
+            ([Lossy, Healthy], "2 0", "2 0", Some(Mode::Drained)),
+            ([Lossy, Healthy], "2 8", "2 0", None),
+            ([Lossy, Healthy], "2 8", "0 0", Some(Mode::Ready)),
+            ([Lossy, Lossy], "2 0", "2 0", None),
+            ([Healthy, Healthy], "2 8", "2 0", Some(Mode::Ready)),
+            ([Partitioned, Healthy], "2 8", "2 0", Some(Mode::Off)),
+            ([Partitioned, Healthy], "0 1", "2 0", None),
+            ([Partitioned, Healthy], "0 1", "0 0", Some(Mode::Ready)),
         ] {
             let servers = format!(
                 "# be_name srv_name srv_addr srv_op_state srv_admin_state srv_check_state srv_port\n\

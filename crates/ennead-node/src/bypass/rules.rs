@@ -7,7 +7,7 @@ use ennead_components::bypass::TABLE;
 use ennead_components::kubernetes::objects::prelude::*;
 use ennead_components::kubernetes::objects::{EndpointSlice, Service};
 
-use super::{State, States, silent};
+use super::{State, States, unreachable};
 
 /// The ready replicas behind each TCP port of a service.
 pub(super) type Services = BTreeMap<SocketAddrV4, BTreeSet<SocketAddrV4>>;
@@ -42,10 +42,10 @@ pub(super) fn services(services: &[Service], slices: &[EndpointSlice]) -> Servic
     found
 }
 
-/// Returns the state of a pod's worker, and whether it is far. This node's own pods are well.
+/// Returns the state of a pod's worker, and whether it is far. This node's own pods are healthy.
 fn rank(pod: Ipv4Addr, states: &States) -> (State, bool) {
     let found = states.iter().find(|(worker, _)| worker.pods.is_some_and(|it| it.contains(pod)));
-    found.map_or((State::Well, false), |(worker, state)| (*state, worker.is_far))
+    found.map_or((State::Healthy, false), |(worker, state)| (*state, worker.is_far))
 }
 
 /// Returns the best replicas of each service that also has some on a worse worker.
@@ -83,7 +83,7 @@ table {TABLE} {{
             add(format!("hairpin ip saddr {pod} ip daddr {pod} masquerade"));
         }
     }
-    for pods in silent(states).filter_map(|worker| worker.pods) {
+    for pods in unreachable(states).filter_map(|worker| worker.pods) {
         add(format!("refuse ip daddr {pods} meta l4proto tcp reject with tcp reset"));
     }
     lines.join("\n") + "\n"
@@ -98,12 +98,12 @@ pub(super) fn hanging(line: &str, states: &States, detours: &Services) -> Option
 
     let hangs = match rank(replica, states).0 {
         _ if line.contains("TIME_WAIT") => false,
-        State::Silent => true,
-        State::Blamed => {
+        State::Unreachable => true,
+        State::Partitioned => {
             let better = detours.get(&format!("{to}:{to_port}").parse().ok()?)?;
             better.iter().all(|it| *it.ip() != replica)
         }
-        State::Well | State::Bad => false,
+        State::Healthy | State::Lossy => false,
     };
     hangs.then(|| format!("( src {from}:{from_port} and dst {to}:{to_port} )"))
 }
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn calls_go_to_the_nearest_ready_replica_on_the_best_workers() {
-        use State::{Bad, Silent, Well};
+        use State::{Healthy, Lossy, Unreachable};
 
         let endpoints = ["1.2", "2.2", "2.9", "3.2"].map(|end| {
             json!({ "addresses": [format!("100.64.{end}")], "conditions": { "ready": end != "2.9" } })
@@ -149,29 +149,29 @@ mod tests {
         let slices = Objects::of_kind(Kind::EndpointSlice, &slices).endpoint_slices;
 
         for (of, expected) in [
-            ([Well, Well, Well], "{}"),
-            ([Bad, Bad, Bad], "{}"),
-            ([Silent, Well, Well], "{100.127.0.5:80: {100.64.2.2:8000}}"),
-            ([Silent, Bad, Well], "{100.127.0.5:80: {100.64.3.2:8000}}"),
-            ([Silent, Bad, Silent], "{100.127.0.5:80: {100.64.2.2:8000}}"),
+            ([Healthy, Healthy, Healthy], "{}"),
+            ([Lossy, Lossy, Lossy], "{}"),
+            ([Unreachable, Healthy, Healthy], "{100.127.0.5:80: {100.64.2.2:8000}}"),
+            ([Unreachable, Lossy, Healthy], "{100.127.0.5:80: {100.64.3.2:8000}}"),
+            ([Unreachable, Lossy, Unreachable], "{100.127.0.5:80: {100.64.2.2:8000}}"),
         ] {
             assert_eq!(format!("{:?}", detours(&services(&list, &slices), &states(of))), expected);
         }
     }
 
     #[test]
-    fn calls_are_closed_if_a_worker_is_silent_or_blamed_and_replaceable() {
+    fn calls_are_closed_if_a_worker_is_unreachable_or_partitioned_and_replaceable() {
         let line = "tcp      6 431998 ESTABLISHED src=100.64.9.2 dst=100.127.0.5 sport=33682 \
                     dport=80 src=100.64.2.2 dst=100.64.9.2 sport=8000 dport=33682 [ASSURED] use=1";
         let filter = |second, better: &str| {
             let detour = ("100.127.0.5:80".parse().unwrap(), [better.parse().unwrap()].into());
-            hanging(line, &states([State::Silent, second, State::Well]), &[detour].into())
+            hanging(line, &states([State::Unreachable, second, State::Healthy]), &[detour].into())
         };
-        assert_eq!(filter(State::Bad, "100.64.3.2:8000"), None);
-        assert_eq!(filter(State::Blamed, "100.64.2.2:8000"), None);
-        assert!(filter(State::Blamed, "100.64.3.2:8000").is_some());
+        assert_eq!(filter(State::Lossy, "100.64.3.2:8000"), None);
+        assert_eq!(filter(State::Partitioned, "100.64.2.2:8000"), None);
+        assert!(filter(State::Partitioned, "100.64.3.2:8000").is_some());
         assert_eq!(
-            filter(State::Silent, "100.64.2.2:8000").unwrap(),
+            filter(State::Unreachable, "100.64.2.2:8000").unwrap(),
             "( src 100.64.9.2:33682 and dst 100.127.0.5:80 )"
         );
     }

@@ -14,7 +14,7 @@ use futures::future::join_all;
 
 use super::cloud::Cloud;
 use super::config::{Address, Config};
-use super::fitness::Fitness;
+use super::health::Health;
 use super::probe::answers;
 use super::standby::Zone;
 use super::status::Board;
@@ -79,7 +79,7 @@ pub(super) async fn keep(config: &Config, watch: &Watch<'_>, zone: &Zone<'_>, bo
     let (mut last_check, mut interval) = (Stopwatch::start(), Duration::ZERO);
 
     loop {
-        let is_master = is_elected(watch.world, config) && !watch.judge().yields();
+        let is_master = is_elected(watch.world, config) && !watch.tracker().yields();
         if is_master != was_master {
             tracing::info!(node = %config.node, is_master, "Keepalived changed this node's role");
             board.change(|status| status.is_master = is_master && !config.addresses.is_empty());
@@ -157,7 +157,7 @@ async fn check_addresses(
 
         // The cloud may have taken long to answer.
         let is_master =
-            master_since.is_some() && is_elected(watch.world, config) && !watch.judge().yields();
+            master_since.is_some() && is_elected(watch.world, config) && !watch.tracker().yields();
         // Keepalived has already checked the master's HAProxy.
         if should_take(is_master, holder)
             && (is_master || answers(world, Ipv4Addr::LOCALHOST).await)
@@ -234,13 +234,13 @@ fn holder(
 
     let Some((report, age)) = watch.report_of(peer?) else {
         // A node that hears nobody must not keep taking the address from one that serves.
-        let is_cut_off = matches!(watch.judge().fitness, Fitness::Isolated | Fitness::Alone);
+        let is_cut_off = matches!(watch.tracker().health, Health::Isolated | Health::Alone);
         return is_cut_off.then_some(Holder::Rival);
     };
     if report.opposes(age, master_for) {
         return Some(Holder::Rival);
     }
-    (!report.fitness.yields_to(watch.judge().fitness)).then_some(Holder::Other)
+    (!report.health.yields_to(watch.tracker().health)).then_some(Holder::Other)
 }
 
 pub(super) async fn take(

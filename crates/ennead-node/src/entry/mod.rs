@@ -3,7 +3,7 @@
 //!
 //! ```text
 //! floating_ips.rs  Keepalived's master holds the site's floating IPs           each site
-//! watch.rs         yields or closes if it cannot serve; fitness.rs decides     each load balancer
+//! watch.rs         yields or closes if it cannot serve; health.rs decides      each load balancer
 //! probe.rs         tells the others, and asks them
 //! standby.rs       holds a lost site's address; floating_ip_sites.rs decides   each network zone
 //! leader.rs        one load balancer leads                                     whole platform
@@ -23,9 +23,9 @@ mod challenge;
 mod cloud;
 mod config;
 mod dns_failover;
-mod fitness;
 mod floating_ip_sites;
 mod floating_ips;
+mod health;
 mod leader;
 mod name_servers;
 mod probe;
@@ -178,7 +178,7 @@ async fn lead(
     loop {
         let elected = async {
             // A load balancer that cannot serve users must not decide about others.
-            let is_fit = watch.judge().fitness.fault().is_none();
+            let is_fit = watch.tracker().health.fault().is_none();
             let round = if is_fit && probe::answers(watch.world, Ipv4Addr::LOCALHOST).await {
                 election.round().await
             } else {

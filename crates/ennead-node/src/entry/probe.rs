@@ -7,7 +7,7 @@ use std::time::Duration;
 use ennead_components::haproxy::{PUBLIC_STATUS_PORT, PUBLIC_UNIT, REPORT_MAP};
 use tokio::time::timeout;
 
-use super::fitness::Report;
+use super::health::Report;
 use crate::haproxy::{Haproxy, HaproxyError};
 use crate::world::World;
 

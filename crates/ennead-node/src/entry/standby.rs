@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use ennead_guard::LeaseId;
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_model::entry::ROSTER_LEASE_S;
+use ennead_model::entry::MEMBER_LEASE_S;
 use futures::future::join_all;
 
 use super::cloud::Cloud;
 use super::config::{Address, Config};
-use super::fitness::{Fitness, count};
-use super::floating_ip_sites::{Line, Roster};
+use super::floating_ip_sites::{Member, Members};
 use super::floating_ips::{CHECK_MAX, MASTER_EVERY, configure, is_here, take, unconfigure};
+use super::health::{Health, count};
 use super::probe::{is_alive, probe};
 use super::status::Board;
 use super::watch::{Watch, sees_primary};
@@ -23,20 +23,20 @@ use crate::world::World;
 
 const KEYS: &str = "/ennead/entry/roster/";
 const ROUND_EVERY: Duration = Duration::from_secs(1);
-/// Age at which a copy of the roster no longer counts.
+/// Age at which a copy of the list of members no longer counts.
 const STALE_AFTER: Duration = Duration::from_secs(3);
-/// When all load balancers start together, the others get this long to join the roster.
+/// When all load balancers start together, the others get this long to become members.
 const START_AFTER: Duration = Duration::from_secs(15);
 /// Rounds for which others must reach a primary that this node does not, before it gives up its
-/// addresses. The line of a node that has died with the primary stays for fewer.
-const BLIND_AFTER: u32 = 15;
+/// addresses. A node that has died with the primary stays a member for fewer.
+const GIVE_UP_AFTER: u32 = 15;
 /// How long a standby leaves addresses to the others after it has failed to take one.
 const REST_AFTER_FAILURE: Duration = Duration::from_secs(20);
-/// The same after it has dropped off the roster with a borrowed address. A flood may have followed
+/// The same after it has lost its membership with a borrowed address. A flood may have followed
 /// that address, and must not be led from site to site for ever.
 const REST_AFTER_DROP: Duration = Duration::from_mins(10);
 
-/// This node's place on the roster.
+/// This node's membership.
 #[derive(Debug, Clone, Copy)]
 struct Lease {
     id: LeaseId,
@@ -46,8 +46,8 @@ struct Lease {
 #[derive(Debug, Default)]
 struct State {
     lease: Option<Lease>,
-    /// The last roster, and the time since it was asked for.
-    seen: Option<(Roster, Stopwatch)>,
+    /// The last list of members, and the time since it was asked for.
+    seen: Option<(Members, Stopwatch)>,
     /// Since when, and for how long, this node is no standby.
     rest: Option<(Stopwatch, Duration)>,
 }
@@ -69,12 +69,12 @@ impl<'a> Zone<'a> {
     pub(super) fn may_take_back(&self, address: Ipv4Addr) -> bool {
         let age = self.state().lease.map(|it| it.since.elapsed()).unwrap_or_default();
         !self.config.has_standbys
-            || self.roster().is_some_and(|it| it.may_take_back(&self.config.node, address, age))
+            || self.members().is_some_and(|it| it.may_take_back(&self.config.node, address, age))
     }
 
     /// Returns whether an address works only because a standby holds it.
     pub(super) fn is_stranded(&self, address: Ipv4Addr) -> bool {
-        self.roster().is_some_and(|it| it.is_stranded(address))
+        self.members().is_some_and(|it| it.is_stranded(address))
     }
 
     /// Returns at once if no address can move to or from this node's site; otherwise never.
@@ -82,37 +82,44 @@ impl<'a> Zone<'a> {
         let Config { has_standbys, standby_for, .. } = self.config;
         if *has_standbys || !standby_for.is_empty() {
             let standing_by = standby_for.iter().map(|address| self.stand_by(address, board));
-            tokio::join!(self.stay_on_roster(etcd, watch, board), join_all(standing_by));
+            tokio::join!(self.stay_a_member(etcd, watch, board), join_all(standing_by));
         }
     }
 
-    async fn stay_on_roster(&self, etcd: &Etcd, watch: &Watch<'_>, board: &Board) {
-        let mut blind = 0;
+    async fn stay_a_member(&self, etcd: &Etcd, watch: &Watch<'_>, board: &Board) {
+        let mut rounds_without_primary = 0;
         loop {
             // With one bad link, a site can reach etcd through a third one, but not the primary.
             let sees_primary = sees_primary(self.world).await;
-            count(&mut blind, !sees_primary && self.roster().is_some_and(|it| it.has_primary()));
-            watch.note_blindness(blind >= BLIND_AFTER);
-            let line = if blind >= BLIND_AFTER { Line::default() } else { self.line(sees_primary) };
+            count(
+                &mut rounds_without_primary,
+                !sees_primary && self.members().is_some_and(|it| it.has_primary()),
+            );
+            watch.set_primary_unreachable(rounds_without_primary >= GIVE_UP_AFTER);
+            let member = if rounds_without_primary >= GIVE_UP_AFTER {
+                Member::default()
+            } else {
+                self.member(sees_primary)
+            };
 
             // A node without etcd's majority cannot renew its lease anyway.
-            let is_absent = matches!(watch.judge().fitness, Fitness::Offline | Fitness::Unknown);
+            let is_absent = matches!(watch.tracker().health, Health::Offline | Health::Unknown);
             if !is_absent && is_alive(self.world).await {
                 let round =
-                    async { self.renew(etcd, line).await.map_err(|error| error.to_string()) };
-                board.round("the roster of load balancers in etcd", CHECK_MAX, round).await;
+                    async { self.renew(etcd, member).await.map_err(|error| error.to_string()) };
+                board.round("the list of load balancers in etcd", CHECK_MAX, round).await;
             }
             pause_for(ROUND_EVERY).await;
         }
     }
 
-    /// Keeps this node's line on the roster, and reads the others.
-    async fn renew(&self, etcd: &Etcd, line: Line) -> Result<(), EtcdError> {
+    /// Keeps this node a member, and reads the others.
+    async fn renew(&self, etcd: &Etcd, member: Member) -> Result<(), EtcdError> {
         let last = self.state().lease;
         let lease = match last {
             Some(lease) if etcd.renew(lease.id).await? != Renewal::Gone => lease,
             _ => {
-                Lease { id: etcd.grant(ROSTER_LEASE_S.into()).await?.0, since: Stopwatch::start() }
+                Lease { id: etcd.grant(MEMBER_LEASE_S.into()).await?.0, since: Stopwatch::start() }
             }
         };
         let is_same_lease = last.is_some_and(|it| it.id == lease.id);
@@ -124,10 +131,10 @@ impl<'a> Zone<'a> {
         // Write only what has changed, because each write goes to the disks of all members.
         let node = &self.config.node;
         let is_written =
-            is_same_lease && self.roster().is_some_and(|it| it.0.get(node) == Some(&line));
+            is_same_lease && self.members().is_some_and(|it| it.0.get(node) == Some(&member));
         let mut parts = Vec::new();
         if !is_written {
-            let (key, value) = (format!("{KEYS}{node}"), serde_json::json!(line).to_string());
+            let (key, value) = (format!("{KEYS}{node}"), serde_json::json!(member).to_string());
             parts.push(Part::Put { key, value, lease: Some(lease.id.0) });
         }
         let read_at = parts.len();
@@ -135,20 +142,20 @@ impl<'a> Zone<'a> {
 
         let asked = Stopwatch::start();
         let answer = etcd.hedged_txn(&Txn { then: parts, ..Txn::default() }).await?;
-        let lines = answer.range(read_at).unwrap_or_default().iter().filter_map(|it| {
+        let all = answer.range(read_at).unwrap_or_default().iter().filter_map(|it| {
             let node = it.key()?.strip_prefix(KEYS)?.parse().ok()?;
             Some((node, serde_json::from_str(&it.value()?).ok()?))
         });
-        self.state().seen = Some((Roster(lines.collect()), asked));
+        self.state().seen = Some((Members(all.collect()), asked));
         Ok(())
     }
 
-    fn line(&self, sees_primary: bool) -> Line {
+    fn member(&self, sees_primary: bool) -> Member {
         let own = self.config.addresses.iter().map(|it| it.ip).collect();
         let rests = self.state().rest.is_some_and(|(since, length)| since.elapsed() < length);
         let standby_for =
             self.config.standby_for.iter().filter(|_| !rests).map(|it| it.ip).collect();
-        Line { own, standby_for, borrowed: self.borrowed(), sees_primary }
+        Member { own, standby_for, borrowed: self.borrowed(), sees_primary }
     }
 
     fn borrowed(&self) -> Vec<Ipv4Addr> {
@@ -194,10 +201,9 @@ impl<'a> Zone<'a> {
         let cloud =
             Cloud::new(world, config).await.inspect_err(|_| self.rest(REST_AFTER_FAILURE))?;
 
-        // A load balancer whose daemon restarts is off the roster, but still serves.
+        // A load balancer whose daemon restarts is no member, but still serves.
         let report = probe(world, address.ip).await;
-        let is_served =
-            report.is_some_and(|it| it.fitness.serves() || it.fitness == Fitness::Unknown);
+        let is_served = report.is_some_and(|it| it.health.serves() || it.health == Health::Unknown);
         // The probe may have taken long.
         if is_served || !self.is_borrower(address.ip) {
             return Ok(());
@@ -208,13 +214,13 @@ impl<'a> Zone<'a> {
     }
 
     fn is_borrower(&self, address: Ipv4Addr) -> bool {
-        self.roster().is_some_and(|it| it.borrower(address) == Some(&self.config.node))
+        self.members().is_some_and(|it| it.borrower(address) == Some(&self.config.node))
     }
 
-    fn roster(&self) -> Option<Roster> {
+    fn members(&self) -> Option<Members> {
         let state = self.state();
-        let (roster, asked) = state.seen.as_ref()?;
-        (asked.elapsed() < STALE_AFTER).then(|| roster.clone())
+        let (members, asked) = state.seen.as_ref()?;
+        (asked.elapsed() < STALE_AFTER).then(|| members.clone())
     }
 
     fn state(&self) -> MutexGuard<'_, State> {

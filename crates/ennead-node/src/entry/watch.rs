@@ -1,4 +1,4 @@
-//! Finds out what this load balancer reaches, and carries out what `fitness.rs` decides.
+//! Finds out what this load balancer reaches, and carries out what `health.rs` decides.
 //!
 //! Each probe has its own loop, so that one that hangs delays nothing. All effects expire unless
 //! they are renewed, so a dead daemon leaves nothing behind.
@@ -16,8 +16,8 @@ use futures::future::join_all;
 use tokio::time::timeout;
 
 use super::config::{Config, Peer, Record};
-use super::fitness::{Fitness, HEARD_FOR, Judge, Report, count};
 use super::floating_ips::{is_elected, is_here, is_in_network};
+use super::health::{HEARD_FOR, Health, HealthTracker, Report, count};
 use super::probe::{ANSWER_MAX, probe, publish};
 use super::status::Board;
 use crate::etcd::{Etcd, Keys, Part, Txn};
@@ -47,14 +47,14 @@ struct Heard {
 struct State {
     heard: BTreeMap<Ipv4Addr, Heard>,
     /// The fault that the probes of etcd and the primary show.
-    inside: Option<Fitness>,
+    inside: Option<Health>,
     /// The fault that the probes of other load balancers show.
-    outside: Option<Fitness>,
+    outside: Option<Health>,
     /// Whether other load balancers in the network zone reach a primary that this one does not.
-    is_blind: bool,
+    primary_unreachable: bool,
     /// The addresses in whose favour DNS has dropped this site.
     preferred: BTreeSet<Ipv4Addr>,
-    judge: Judge,
+    tracker: HealthTracker,
 }
 
 /// What this load balancer knows about itself and the others.
@@ -72,12 +72,12 @@ impl<'a> Watch<'a> {
         Self { world, config, state: Mutex::new(State { heard, ..State::default() }) }
     }
 
-    pub(super) fn judge(&self) -> Judge {
-        self.state().judge
+    pub(super) fn tracker(&self) -> HealthTracker {
+        self.state().tracker
     }
 
-    pub(super) fn note_blindness(&self, is_blind: bool) {
-        self.state().is_blind = is_blind;
+    pub(super) fn set_primary_unreachable(&self, primary_unreachable: bool) {
+        self.state().primary_unreachable = primary_unreachable;
     }
 
     /// Returns a peer's last report and its age; `None` if it answers over neither network.
@@ -86,7 +86,7 @@ impl<'a> Watch<'a> {
         let both = private.into_iter().chain(self.heard(peer.public, HEARD_FOR));
         let Heard { mut report, since, .. } = both.min_by_key(|it| it.since.elapsed())?;
         // Beyond a cut, one that does not say is probably a master too.
-        report.claims |= report.fitness == Fitness::Unknown && private.is_none();
+        report.claims |= report.health == Health::Unknown && private.is_none();
         Some((report, since.elapsed()))
     }
 
@@ -113,7 +113,7 @@ impl<'a> Watch<'a> {
         loop {
             let asked = Stopwatch::start();
             let answer = probe(self.world, address).await;
-            let serves = answer.is_some_and(|it| it.fitness.serves());
+            let serves = answer.is_some_and(|it| it.health.serves());
             count(&mut steady, serves && asked.elapsed() < PROMPT_MAX);
             if let Some(report) = answer {
                 let heard = Heard { report, since: Stopwatch::start(), steady };
@@ -132,9 +132,9 @@ impl<'a> Watch<'a> {
             let is_split =
                 self.config.peers.iter().any(|it| answers(it.public) && !answers(it.private));
             let fault = if sees_primary(self.world).await {
-                is_split.then_some(Fitness::Impaired)
+                is_split.then_some(Health::Impaired)
             } else {
-                Some(Fitness::Isolated)
+                Some(Health::Isolated)
             };
             let is_confirmed = fault.is_some() && etcd.txn(&read).await.is_err();
             self.state().inside = fault.filter(|_| is_confirmed);
@@ -153,14 +153,14 @@ impl<'a> Watch<'a> {
             let fault = if others.iter().any(|it| answers(*it)) {
                 None
             } else if !connects(self.world, &self.config.cloud.endpoint).await {
-                Some(Fitness::Offline)
+                Some(Health::Offline)
             } else if self.config.peers.iter().any(|it| answers(it.private))
                 || sees_primary(self.world).await
             {
                 // A flood can silence other sites and applications, but not the database's checks.
                 None
             } else {
-                has_lost_all_applications(self.world).await.then_some(Fitness::Alone)
+                has_lost_all_applications(self.world).await.then_some(Health::Alone)
             };
             self.state().outside = fault;
             pause_for(ROUND_EVERY).await;
@@ -174,7 +174,7 @@ impl<'a> Watch<'a> {
         loop {
             // A flood of this node's link would break the series.
             let asked = Stopwatch::start();
-            let is_isolated = self.judge().fitness == Fitness::Isolated;
+            let is_isolated = self.tracker().health == Health::Isolated;
             let is_online = is_isolated && connects(self.world, &self.config.cloud.endpoint).await;
             count(&mut steady, is_online && asked.elapsed() < PROMPT_MAX);
 
@@ -197,20 +197,20 @@ impl<'a> Watch<'a> {
         let mut last = Report::default();
         loop {
             let reports = self.config.peers.iter().map(|peer| self.report_of(peer));
-            let peers: Vec<Fitness> = reports.map(|it| it.unwrap_or_default().0.fitness).collect();
+            let peers: Vec<Health> = reports.map(|it| it.unwrap_or_default().0.health).collect();
             let found = self.found();
             let replaceable = self.replaceable(found);
             let is_elected = is_elected(self.world, self.config);
-            self.state().judge.round(found, &peers, !replaceable.is_empty(), is_elected);
+            self.state().tracker.round(found, &peers, !replaceable.is_empty(), is_elected);
 
-            let judge = self.judge();
-            let report = judge.report(is_elected);
+            let tracker = self.tracker();
+            let report = tracker.report(is_elected);
             if std::mem::replace(&mut last, report) != report {
                 tracing::info!(?report, "this load balancer's state has changed");
-                board.change(|status| status.fault = report.fitness.fault().map(str::to_owned));
+                board.change(|status| status.fault = report.health.fault().map(str::to_owned));
             }
 
-            let until = if judge.yields() { self.world.now().as_second() + EFFECT_S } else { 0 };
+            let until = if tracker.yields() { self.world.now().as_second() + EFFECT_S } else { 0 };
             if let Err(error) = self.world.write(Utf8Path::new(YIELDS_PATH), format!("{until}\n")) {
                 tracing::warn!(%error, "Keepalived does not learn whether this node can serve");
             }
@@ -223,28 +223,28 @@ impl<'a> Watch<'a> {
         }
     }
 
-    fn found(&self) -> Fitness {
+    fn found(&self) -> Health {
         if self.world.exists(OUT_OF_USE.into()) {
-            return Fitness::Unknown;
+            return Health::Unknown;
         }
         let is_bad = bad_networks(self.world).contains(&self.config.node)
             || !is_in_network(self.world, self.config);
-        let otherwise = if is_bad { Fitness::Impaired } else { Fitness::Good };
+        let otherwise = if is_bad { Health::Impaired } else { Health::Good };
         let state = self.state();
         if let Some(fault) = state.outside {
             fault
-        } else if state.is_blind {
-            Fitness::Isolated
+        } else if state.primary_unreachable {
+            Health::Isolated
         } else {
             state.inside.unwrap_or(otherwise)
         }
     }
 
     /// Returns this site's addresses whose users another site can serve.
-    fn replaceable(&self, found: Fitness) -> BTreeSet<Ipv4Addr> {
+    fn replaceable(&self, found: Health) -> BTreeSet<Ipv4Addr> {
         let serves = |ip: &Ipv4Addr| match self.heard(*ip, ANSWER_MAX) {
             // No other site can serve worse.
-            _ if found == Fitness::Alone => !self.is_own(*ip) && !is_here(self.world, *ip),
+            _ if found == Health::Alone => !self.is_own(*ip) && !is_here(self.world, *ip),
             Some(heard) => heard.steady >= STEADY_AFTER,
             None => self.state().preferred.contains(ip),
         };

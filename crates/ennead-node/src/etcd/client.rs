@@ -164,9 +164,9 @@ impl Etcd {
     }
 
     /// Makes the leading member, at `endpoint`, transfer its leadership to the member with the id
-    /// `heir`.
-    pub(crate) async fn hand_over(&self, endpoint: &str, heir: &str) -> Result<(), EtcdError> {
-        self.gateway.hand_over(endpoint, heir).await
+    /// `candidate`.
+    pub(crate) async fn hand_over(&self, endpoint: &str, candidate: &str) -> Result<(), EtcdError> {
+        self.gateway.hand_over(endpoint, candidate).await
     }
 
     async fn read<'a, T>(&'a self, send: impl Fn(&'a str) -> Reply<'a, T>) -> Result<T, EtcdError> {

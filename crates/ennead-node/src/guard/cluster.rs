@@ -61,7 +61,7 @@ pub(crate) fn read_txn(keys: &KeyNames) -> Txn {
         Part::Range(Keys::Prefix(keys.members())),
         Part::Range(Keys::One(keys.config())),
         Part::Names(Keys::One(keys.guard_election())),
-        Part::Names(Keys::Prefix(keys.acts())),
+        Part::Names(Keys::Prefix(keys.fences())),
         Part::Range(Keys::One(keys.intent())),
         Part::Names(Keys::Prefix(keys.maintenance())),
     ])

@@ -199,7 +199,7 @@ impl Daemon {
         // This guard would die with the primary, and the next one would have to wait until its
         // lease expires.
         if is_on_primary
-            && self.guard.has_heir(now_ms, leaders)
+            && self.guard.has_candidate(now_ms, leaders)
             && let Some(term) = self.election.resign()
         {
             tracing::info!(%term, "the primary runs here, so another guard should lead");

@@ -67,12 +67,12 @@ impl KeyNames {
     }
 
     /// Prefix of the keys that count fences.
-    pub(crate) fn acts(&self) -> String {
+    pub(crate) fn fences(&self) -> String {
         format!("{}acts/", self.guard)
     }
 
     /// The key that counts one fence, with a lease of ten minutes.
-    pub(crate) fn act(&self, id: IntentId) -> String {
+    pub(crate) fn fence(&self, id: IntentId) -> String {
         format!("{}acts/{}-{}", self.guard, id.term, id.number)
     }
 

@@ -19,7 +19,7 @@ const INTERVAL: Duration = Duration::from_secs(3);
 /// Makes the node's own etcd member transfer its leadership whenever the primary runs here. Returns
 /// at once if no other member could take over; otherwise runs forever.
 pub(crate) async fn keep_apart(tasks: Arc<Tasks>) {
-    if tasks.config.etcd_heirs.is_empty() {
+    if tasks.config.etcd_candidates.is_empty() {
         return;
     }
 
@@ -49,11 +49,11 @@ async fn check_leader(tasks: &Tasks) -> Result<(), EtcdError> {
         }
     }
 
-    for heir in &config.etcd_heirs {
-        let Ok(status) = etcd.status(heir).await else { continue };
+    for candidate in &config.etcd_candidates {
+        let Ok(status) = etcd.status(candidate).await else { continue };
         if !status.is_learner {
             etcd.hand_over(own, &status.header.member_id).await?;
-            tracing::info!(%heir, "another member now leads etcd");
+            tracing::info!(%candidate, "another member now leads etcd");
             return Ok(());
         }
     }

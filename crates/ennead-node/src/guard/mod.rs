@@ -61,7 +61,7 @@ mod tests;
 mod volumes;
 
 pub use load::{GuardError, load};
-pub use run::{forget_acts, hold, run};
+pub use run::{hold, reset_fence_count, run};
 pub(crate) use status::bad_networks;
 pub use status::{STATUS_FILE, read as read_status};
 #[cfg(test)]

@@ -57,7 +57,7 @@ impl Prober {
         let target = |(node, database): (&NodeName, &ennead_guard::config::Database)| {
             let target = Target {
                 address: database.address,
-                runs_guard: config.vantages.contains_key(node),
+                runs_guard: config.observers.contains_key(node),
                 missed: AtomicBool::new(false),
             };
             (node.clone(), target)

@@ -144,9 +144,9 @@ async fn first_panic(loops: &mut JoinSet<()>) -> JoinError {
 }
 
 /// Resets the count of fences in the last ten minutes. Use it when their cause is known.
-pub async fn forget_acts(config: &Config) -> Result<(), GuardError> {
+pub async fn reset_fence_count(config: &Config) -> Result<(), GuardError> {
     let store = store(config, connect(config)?);
-    until_written(|| store.forget_acts()).await
+    until_written(|| store.reset_fence_count()).await
 }
 
 /// Keeps all guards from fencing for some seconds, or with 0, ends that. Maintenance that people
@@ -214,7 +214,7 @@ async fn listen(config: &Config) -> Result<UdpSocket, GuardError> {
 }
 
 fn guard(config: &Config) -> Guard {
-    let mut sites = config.vantages.clone();
+    let mut sites = config.observers.clone();
     let databases = config.databases.iter();
     sites.extend(databases.map(|(node, database)| (node.clone(), database.site.clone())));
     let domains = domains(&sites);
@@ -226,11 +226,11 @@ fn guard(config: &Config) -> Guard {
         }
     }
 
-    let vantages = domains.into_iter().filter(|(node, _)| config.vantages.contains_key(node));
+    let observers = domains.into_iter().filter(|(node, _)| config.observers.contains_key(node));
     let settings = Settings {
         own: config.node.clone(),
         nodes,
-        vantages: vantages.collect(),
+        observers: observers.collect(),
         timing: config.timing.clone(),
     };
 
@@ -238,7 +238,7 @@ fn guard(config: &Config) -> Guard {
     let reactions: Vec<Box<dyn Reaction>> = vec![
         Box::new(Postgres),
         Box::new(Balancers::new(BALANCER.clone(), balancers)),
-        Box::new(Kernels::new(GUARD.clone(), config.vantages.keys().cloned().collect())),
+        Box::new(Kernels::new(GUARD.clone(), config.observers.keys().cloned().collect())),
     ];
     Guard::new(Arc::new(settings), reactions.into())
 }

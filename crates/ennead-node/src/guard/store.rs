@@ -2,7 +2,7 @@
 
 use ennead_guard::intent::{Stored, Writing};
 use ennead_guard::message::{Unanswered, Written};
-use ennead_guard::timing::ACTS_WINDOW_MS;
+use ennead_guard::timing::FENCES_WINDOW_MS;
 use ennead_guard::votes::Vote;
 use ennead_guard::{Holder, Intent, IntentId, LeaseId, Term};
 use ennead_model::NodeName;
@@ -59,7 +59,7 @@ impl Store {
 
     fn votes(&self, answer: &TxnAnswer, part: usize) -> Result<Vec<Vote>, String> {
         let votes = answer.range(part).ok_or("the answer has no votes")?;
-        // An unreadable vote is ignored: its vantage point then has no opinion.
+        // An unreadable vote is ignored: its observer then has no opinion.
         Ok(votes.iter().filter_map(|kv| vote(kv, &self.keys)).collect())
     }
 
@@ -81,7 +81,7 @@ impl Store {
     /// Writes this guard's vote, but only if its previous one was written at revision `last` (0:
     /// there is none). This keeps a late, older vote from replacing a newer one.
     pub(crate) async fn write_vote(&self, vote: &Vote, lease: LeaseId, last: u64) -> Voting {
-        let key = self.keys.vote(&vote.vantage);
+        let key = self.keys.vote(&vote.observer);
         let Ok(value) = serde_json::to_string(vote) else { return Voting::Unknown };
         let txn = Txn {
             compare: vec![Compare::WrittenAt(key.clone(), last)],
@@ -159,16 +159,16 @@ impl Store {
 
         let put = Part::Put { key: self.keys.intent(), value, lease: None };
         match writing {
-            Writing::Act { acts } => {
+            Writing::Fence { fences } => {
                 let Some(latest) = latest else { return Written::No };
-                let Some(compare) = self.may_begin(intent, acts, latest) else {
+                let Some(compare) = self.may_begin(intent, fences, latest) else {
                     return Written::No;
                 };
                 self.begin(compare, put, id).await
             }
             Writing::Note => self.change_record(id, id.term, vec![put]).await,
             Writing::Uncount => {
-                let uncount = Part::Delete(Keys::One(self.keys.act(id)));
+                let uncount = Part::Delete(Keys::One(self.keys.fence(id)));
                 self.change_record(id, id.term, vec![put, uncount]).await
             }
         }
@@ -176,10 +176,10 @@ impl Store {
 
     /// Returns the comparisons for the record of a new attempt; `None` if one of them already
     /// fails.
-    fn may_begin(&self, intent: &Intent, acts: u32, latest: &Reading) -> Option<Vec<Compare>> {
+    fn may_begin(&self, intent: &Intent, fences: u32, latest: &Reading) -> Option<Vec<Compare>> {
         let open = latest.seen.intent.as_ref();
         let is_later = open.is_none_or(|open| open.node == intent.node && open.id < intent.id);
-        if latest.seen.recent_fences != acts || !is_later {
+        if latest.seen.recent_fences != fences || !is_later {
             return None;
         }
 
@@ -187,12 +187,12 @@ impl Store {
             Compare::CreatedAt(self.keys.guard_election(), intent.id.term.0),
             // 0 if there was no record: there must still be none.
             Compare::WrittenAt(self.keys.intent(), latest.intent_revision),
-            Compare::NoneWrittenAfter(self.keys.acts(), latest.revision),
+            Compare::NoneWrittenAfter(self.keys.fences(), latest.revision),
         ])
     }
 
     async fn begin(&self, compare: Vec<Compare>, put: Part, id: IntentId) -> Written {
-        let lease = match self.etcd.grant(ACTS_WINDOW_MS / 1_000).await {
+        let lease = match self.etcd.grant(FENCES_WINDOW_MS / 1_000).await {
             Ok((lease, _)) => lease,
             Err(error) => {
                 tracing::warn!(%error, "cannot get a lease for the key that counts this fence");
@@ -201,7 +201,7 @@ impl Store {
         };
 
         let value = self.own.as_str().to_owned();
-        let count = Part::Put { key: self.keys.act(id), value, lease: Some(lease.0) };
+        let count = Part::Put { key: self.keys.fence(id), value, lease: Some(lease.0) };
         let txn = Txn { compare, then: vec![put, count], otherwise: Vec::new() };
         written(self.etcd.txn(&txn).await.map(|answer| answer.succeeded))
     }
@@ -243,8 +243,8 @@ impl Store {
     }
 
     /// Resets the count of fences in the last ten minutes, and the limit of one switchover.
-    pub(crate) async fn forget_acts(&self) -> Result<(), EtcdError> {
-        let keys = [Keys::Prefix(self.keys.acts()), Keys::One(self.keys.switched())];
+    pub(crate) async fn reset_fence_count(&self) -> Result<(), EtcdError> {
+        let keys = [Keys::Prefix(self.keys.fences()), Keys::One(self.keys.switched())];
         self.etcd
             .txn(&Txn { then: keys.map(Part::Delete).into(), ..Txn::default() })
             .await
@@ -302,7 +302,7 @@ impl Store {
 fn vote(kv: &Kv, keys: &KeyNames) -> Option<Vote> {
     let vote: Vote = serde_json::from_str(&kv.value()?).ok()?;
     // A guard may only write its own vote.
-    if kv.key()? == keys.vote(&vote.vantage) { Some(vote) } else { None }
+    if kv.key()? == keys.vote(&vote.observer) { Some(vote) } else { None }
 }
 
 fn written(answer: Result<bool, EtcdError>) -> Written {

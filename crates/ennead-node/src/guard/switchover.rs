@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use ennead_guard::timing::ACTS_WINDOW_MS;
+use ennead_guard::timing::FENCES_WINDOW_MS;
 use ennead_host::clock::pause_for;
 use ennead_model::NodeName;
 
@@ -37,8 +37,9 @@ pub(super) async fn watch(tasks: Arc<Tasks>) {
         let seen = reading.seen;
         let Some(primary) = seen.leader.map(|holder| holder.member) else { continue };
         let ready = seen.sync.standbys.intersection(&seen.streaming).count();
-        let has_heir = ready > seen.sync.quorum as usize && !seen.sync.standbys.is_subset(&bad);
-        if !bad.contains(&primary) || !has_heir || seen.paused || seen.maintenance {
+        let has_candidate =
+            ready > seen.sync.quorum as usize && !seen.sync.standbys.is_subset(&bad);
+        if !bad.contains(&primary) || !has_candidate || seen.paused || seen.maintenance {
             continue;
         }
 
@@ -73,7 +74,7 @@ pub(super) async fn request(store: &Store, primary: &NodeName) -> Result<bool, E
     let may_ask = asked == *primary && tries.len() <= TRIES_MAX;
     let value = serde_json::json!([asked, tries]).to_string();
 
-    let (lease, _) = etcd.grant(ACTS_WINDOW_MS / 1_000).await?;
+    let (lease, _) = etcd.grant(FENCES_WINDOW_MS / 1_000).await?;
     let mut then = vec![Part::Put { key: keys.switched(), value, lease: Some(lease.0) }];
     if may_ask {
         // No candidate: Patroni would promote it even if it lacked commits.

@@ -298,11 +298,11 @@ impl Gateway for Connections {
 
     async fn hand_over(&self, endpoint: &str, member_id: &str) -> Result<(), EtcdError> {
         self.reach_leader(endpoint).await?;
-        let (mut state, heir) = (self.world.state(), member_id.parse().unwrap());
-        if !state.serves_etcd(heir) {
+        let (mut state, candidate) = (self.world.state(), member_id.parse().unwrap());
+        if !state.serves_etcd(candidate) {
             return Err(timed_out());
         }
-        state.lead_etcd(heir);
+        state.lead_etcd(candidate);
         Ok(())
     }
 

@@ -1,6 +1,6 @@
 //! Computes how long services take to recover, as sums of terms that are derived from the settings.
 
-use ennead_model::entry::{DNS_DELAY_S, ROSTER_LEASE_S};
+use ennead_model::entry::{DNS_DELAY_S, MEMBER_LEASE_S};
 use serde::Serialize;
 
 use super::layout::Settings;
@@ -253,7 +253,7 @@ pub(super) fn address_failover() -> Formula {
 pub(super) fn standby_failover(settings: &Settings, voter: bool) -> Formula {
     let mut terms: Vec<Term> = voter.then(|| election(settings)).into_iter().collect();
     terms.extend([
-        fixed("the site's lease on the address ends", 0, seconds(ROSTER_LEASE_S), "ennead"),
+        fixed("the site's lease on the address ends", 0, seconds(MEMBER_LEASE_S), "ennead"),
         fixed("a standby checks the address", 0, STANDBY_CHECKS_MS, "ennead"),
         cloud("the cloud assigns the address to another server"),
     ]);

@@ -13,7 +13,8 @@ use ennead_host::clock::now;
 use ennead_host::{LocalHost, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_FILE};
 use ennead_node::{
-    availability, bypass, commands, disks, entry, partial_restore, pools, probe, scripts, volumes,
+    asset_cache, availability, bypass, commands, disks, drill_client, entry, partial_restore,
+    pools, volumes,
 };
 use ennead_platform::supabase::migrate;
 use ennead_transfer::partial_restore::load;
@@ -67,7 +68,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
             pools::run(&pools::Logins { database, certificate, console }).await;
         }
         AgentCommand::Availability => availability::run().await.or_exit(Exit::Internal)?,
-        AgentCommand::Scripts => scripts::run().await.or_exit(Exit::Internal)?,
+        AgentCommand::Scripts => asset_cache::run().await.or_exit(Exit::Internal)?,
         AgentCommand::Bypass { config } => bypass::run(config).await.or_exit(Exit::Internal)?,
         AgentCommand::Containers => ennead_node::containers::run().or_exit(Exit::Internal)?,
         AgentCommand::Elasticsearch => {
@@ -90,7 +91,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Guard { status: true, .. } => guard_status()?,
         AgentCommand::Guard { config, forget_acts: true, .. } => {
             let config = guard::load(config).or_exit(Exit::Internal)?;
-            guard::forget_acts(&config).await.or_exit(Exit::Internal)?;
+            guard::reset_fence_count(&config).await.or_exit(Exit::Internal)?;
         }
         AgentCommand::Guard { config, hold: Some(seconds), .. } => {
             let config = guard::load(config).or_exit(Exit::Internal)?;
@@ -110,7 +111,7 @@ async fn import() -> Result<Exit, CommandError> {
 async fn run_probe() -> Result<(), CommandError> {
     let input = BufReader::new(tokio::io::stdin());
     let host = LocalHost::new("this node");
-    probe::run(&host, input, tokio::io::stdout()).await.or_exit(Exit::Internal)
+    drill_client::run(&host, input, tokio::io::stdout()).await.or_exit(Exit::Internal)
 }
 
 async fn metrics(

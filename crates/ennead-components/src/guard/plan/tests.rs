@@ -35,13 +35,13 @@ fn the_daemon_understands_the_file() {
         rest_port: 8008,
         address: [10, 0, 0, 1].into(),
         databases: vec![database("n1"), database("n2")],
-        vantages: guards.iter().collect(),
+        observers: guards.iter().collect(),
         balancers: vec!["n1", "n3"],
         workers: Vec::new(),
         leaders: vec!["n1"],
         socket: Some("/run/haproxy/admin.sock"),
         endpoints: vec!["https://10.0.0.1:2379".to_owned()],
-        heirs: vec!["https://10.0.0.2:2379".to_owned()],
+        candidates: vec!["https://10.0.0.2:2379".to_owned()],
         ca: CA_PATH,
         client: CLIENT,
         lease_s: 3,
@@ -55,7 +55,7 @@ fn the_daemon_understands_the_file() {
     assert_eq!(parsed.timing, timing);
     assert_eq!(parsed.databases.len(), 2);
     assert_eq!(parsed.databases.values().next().unwrap().server.0, 42);
-    assert_eq!((parsed.vantages.len(), parsed.addresses.len(), parsed.leaders.len()), (2, 2, 1));
+    assert_eq!((parsed.observers.len(), parsed.addresses.len(), parsed.leaders.len()), (2, 2, 1));
     assert_eq!(parsed.cloud.endpoint, "https://cloud.example/v1");
     assert!(parsed.balancers.len() == 2 && parsed.balancer_socket.is_some() && parsed.refuses);
 }

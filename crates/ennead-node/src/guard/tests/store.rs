@@ -63,12 +63,12 @@ async fn only_the_elected_guard_writes_a_record_and_each_is_counted() {
     let store = server.store("g1");
     let (lease, term) = elect(&store, 600).await;
     let first = intent(term, 1);
-    let act = async |intent: &Intent, acts, latest: &_| {
-        store.write_intent(intent, Writing::Act { acts }, Some(latest)).await
+    let act = async |intent: &Intent, fences, latest: &_| {
+        store.write_intent(intent, Writing::Fence { fences }, Some(latest)).await
     };
 
     let empty = store.read_cluster().await.unwrap();
-    assert_eq!(store.write_intent(&first, Writing::Act { acts: 0 }, None).await, Written::No);
+    assert_eq!(store.write_intent(&first, Writing::Fence { fences: 0 }, None).await, Written::No);
     assert_eq!(act(&first, 1, &empty).await, Written::No, "another count than was read");
     assert_eq!(act(&first, 0, &empty).await, Written::Yes);
 
@@ -222,6 +222,6 @@ async fn a_flood_that_follows_the_primary_causes_one_switchover() {
         put(&store, &store.keys.patroni_leader(), next, None).await;
         assert_eq!(ask(next).await, is_asked, "{next}");
     }
-    store.forget_acts().await.unwrap();
+    store.reset_fence_count().await.unwrap();
     assert!(ask("n2").await);
 }

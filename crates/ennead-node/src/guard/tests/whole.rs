@@ -119,7 +119,7 @@ impl Platform {
         (config.node, config.address) = (name(own), address);
 
         let sites = [("g1", "east"), ("g2", "west"), ("p", "east"), ("r", "west")];
-        config.vantages = sites.map(|(node, place)| (name(node), site(place))).into();
+        config.observers = sites.map(|(node, place)| (name(node), site(place))).into();
         let database = |server, place: &str, address| Database {
             server: ServerId(server),
             site: site(place),

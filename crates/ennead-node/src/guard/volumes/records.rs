@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ennead_guard::detect::Reach;
 use ennead_guard::may_fence::{ClusterSnapshot, to_spare_the_primary};
-use ennead_guard::timing::ACTS_WINDOW_MS;
+use ennead_guard::timing::FENCES_WINDOW_MS;
 use ennead_guard::{LeaseId, move_volumes};
 use ennead_model::NodeName;
 
@@ -91,18 +91,18 @@ impl Watch<'_> {
         }
 
         if reading.seen.recent_fences >= self.tasks.config.timing.acts_max {
-            let acts = reading.seen.recent_fences;
+            let fences = reading.seen.recent_fences;
             return Err(format!(
-                "{worker} is dead, but the guards fenced {acts} times in the last ten minutes"
+                "{worker} is dead, but the guards fenced {fences} times in the last ten minutes"
             ));
         }
 
         let (lease, _) =
-            store.etcd.grant(ACTS_WINDOW_MS / 1_000).await.map_err(|error| chain(&error))?;
-        let act = format!("{}{worker}-{}", store.keys.acts(), reading.revision);
+            store.etcd.grant(FENCES_WINDOW_MS / 1_000).await.map_err(|error| chain(&error))?;
+        let act = format!("{}{worker}-{}", store.keys.fences(), reading.revision);
         let put = |key| Part::Put { key, value: store.own.to_string(), lease: Some(lease.0) };
         let txn = Txn {
-            compare: vec![Compare::NoneWrittenAfter(store.keys.acts(), reading.revision)],
+            compare: vec![Compare::NoneWrittenAfter(store.keys.fences(), reading.revision)],
             then: vec![put(act), put(store.keys.fenced(worker))],
             ..Txn::default()
         };

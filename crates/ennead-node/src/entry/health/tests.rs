@@ -1,17 +1,17 @@
 //! The rules of one load balancer. `crate::simulation` tests several together.
 
-use super::Fitness::{Alone, Good, Impaired, Isolated, Offline};
+use super::Health::{Alone, Good, Impaired, Isolated, Offline};
 use super::*;
 
 /// Keepalived needs several rounds to elect a node that has yielded.
 #[test]
 fn the_last_load_balancer_can_be_elected_even_if_it_is_isolated() {
-    let mut judge = Judge::default();
-    for (peer, yields) in [(Good, true), (Fitness::Unknown, false)] {
+    let mut tracker = HealthTracker::default();
+    for (peer, yields) in [(Good, true), (Health::Unknown, false)] {
         for _ in 0..10 {
-            judge.round(Isolated, &[peer], false, false);
+            tracker.round(Isolated, &[peer], false, false);
         }
-        assert_eq!(judge.yields(), yields, "beside a peer that is {peer:?}");
+        assert_eq!(tracker.yields(), yields, "beside a peer that is {peer:?}");
     }
 }
 
@@ -27,13 +27,13 @@ fn only_lasting_isolation_closes_and_never_the_last_site() {
         (Impaired, 99, true, false),
         (Offline, 99, true, false),
     ] {
-        let mut judge = Judge::default();
+        let mut tracker = HealthTracker::default();
         for _ in 0..rounds {
-            judge.round(found, &[], other_site_serves, true);
+            tracker.round(found, &[], other_site_serves, true);
         }
-        assert_eq!(judge.report(true).is_closed, closes, "{found:?} for {rounds} rounds");
-        judge.round(Good, &[], other_site_serves, true);
-        assert!(!judge.report(true).is_closed);
+        assert_eq!(tracker.report(true).is_closed, closes, "{found:?} for {rounds} rounds");
+        tracker.round(Good, &[], other_site_serves, true);
+        assert!(!tracker.report(true).is_closed);
     }
 }
 

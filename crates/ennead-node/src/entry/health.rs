@@ -13,9 +13,9 @@ use serde::{Deserialize, Serialize};
 const SURE_AFTER: u32 = 3;
 /// Rounds without a fault after which a load balancer is trusted again.
 const TRUSTED_AFTER: u32 = 30;
-/// The same after more than [`RELAPSES_MAX`] faults, as in a flood that follows the address.
+/// The same after more than [`FLAPS_MAX`] faults, as in a flood that follows the address.
 const FORGIVEN_AFTER: u32 = 600;
-const RELAPSES_MAX: u32 = 6;
+const FLAPS_MAX: u32 = 6;
 
 /// How long an answer counts. It outlasts a lost probe.
 pub(super) const HEARD_FOR: Duration = Duration::from_secs(5);
@@ -25,7 +25,7 @@ const HEARD_BEFORE_ELECTION_FOR: Duration = Duration::from_millis(1500);
 /// How well a load balancer can serve.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(super) enum Fitness {
+pub(super) enum Health {
     Good,
     /// It had a fault a short time ago.
     Recovering,
@@ -42,7 +42,7 @@ pub(super) enum Fitness {
     Unknown,
 }
 
-impl Fitness {
+impl Health {
     pub(super) fn serves(self) -> bool {
         matches!(self, Self::Good | Self::Recovering | Self::Impaired)
     }
@@ -69,7 +69,8 @@ impl Fitness {
 /// What a load balancer tells the others.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Report {
-    pub(super) fitness: Fitness,
+    #[serde(rename = "fitness")]
+    pub(super) health: Health,
     /// Whether it is Keepalived's master, and wants to keep the addresses.
     pub(super) claims: bool,
     /// Whether it resets its users' connections.
@@ -79,77 +80,79 @@ pub(super) struct Report {
 impl Report {
     /// Returns whether a report of this age keeps a master from taking the sender's addresses.
     pub(super) fn opposes(self, age: Duration, master_for: Duration) -> bool {
-        self.claims && age < if age < master_for { HEARD_FOR } else { HEARD_BEFORE_ELECTION_FOR }
+        let predates_election = age >= master_for;
+        let max_age = if predates_election { HEARD_BEFORE_ELECTION_FOR } else { HEARD_FOR };
+        self.claims && age < max_age
     }
 }
 
 /// A load balancer's opinion of itself. It counts rounds of about a second instead of time, so that
 /// a pause of this process proves nothing.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct Judge {
-    pub(super) fitness: Fitness,
+pub(super) struct HealthTracker {
+    pub(super) health: Health,
     faulty: u32,
     sound: u32,
-    relapses: u32,
+    flaps: u32,
     outdone: u32,
-    deaf: u32,
+    rounds_without_peers: u32,
     replaceable: u32,
 }
 
-impl Judge {
+impl HealthTracker {
     /// Counts a round, with what this node has `found` about itself and what its `peers` report.
     pub(super) fn round(
         &mut self,
-        found: Fitness,
-        peers: &[Fitness],
+        found: Health,
+        peers: &[Health],
         other_site_serves: bool,
         is_elected: bool,
     ) {
         count(&mut self.faulty, found.fault().is_some());
         // A fault that flickers is still one fault.
-        let is_new = self.relapses == 0 || self.sound >= TRUSTED_AFTER;
-        self.relapses += u32::from(self.faulty == SURE_AFTER && is_new);
+        let is_new = self.flaps == 0 || self.sound >= TRUSTED_AFTER;
+        self.flaps += u32::from(self.faulty == SURE_AFTER && is_new);
         count(&mut self.sound, self.faulty < SURE_AFTER);
         if self.sound >= FORGIVEN_AFTER {
-            self.relapses = 0;
+            self.flaps = 0;
         }
 
         let is_trusted =
-            self.relapses == 0 || (self.relapses <= RELAPSES_MAX && self.sound >= TRUSTED_AFTER);
-        let own = if self.faulty >= SURE_AFTER || found == Fitness::Unknown {
+            self.flaps == 0 || (self.flaps <= FLAPS_MAX && self.sound >= TRUSTED_AFTER);
+        let own = if self.faulty >= SURE_AFTER || found == Health::Unknown {
             found
         } else if is_trusted {
-            Fitness::Good
+            Health::Good
         } else {
-            Fitness::Recovering
+            Health::Recovering
         };
 
-        self.fitness = own;
+        self.health = own;
         // One that is offline serves nobody, and may hear no peer although they hear it.
-        let is_outdone = own == Fitness::Offline || peers.iter().any(|peer| own.yields_to(*peer));
+        let is_outdone = own == Health::Offline || peers.iter().any(|peer| own.yields_to(*peer));
         count(&mut self.outdone, is_outdone);
 
         // The peers may still hear a master that hears none of them. If they are dead instead,
         // nobody takes the address from it, so it gets elected and takes the address first.
-        let hears_no_peer = !peers.is_empty() && peers.iter().all(|it| *it == Fitness::Unknown);
-        let is_deaf = hears_no_peer && matches!(own, Fitness::Isolated | Fitness::Alone);
-        let was_elected = is_elected || self.deaf > 0;
-        count(&mut self.deaf, is_deaf && was_elected);
+        let hears_no_peer = !peers.is_empty() && peers.iter().all(|it| *it == Health::Unknown);
+        let is_without_peers = hears_no_peer && matches!(own, Health::Isolated | Health::Alone);
+        let was_elected = is_elected || self.rounds_without_peers > 0;
+        count(&mut self.rounds_without_peers, is_without_peers && was_elected);
 
         // One that is alone need not wait for others to notice the same fault: it hears none.
-        let is_cut_off = own == Fitness::Isolated || found == Fitness::Alone;
+        let is_cut_off = own == Health::Isolated || found == Health::Alone;
         count(&mut self.replaceable, is_cut_off && other_site_serves);
     }
 
     /// Returns whether this node stays out of Keepalived's election.
     pub(super) fn yields(&self) -> bool {
-        self.outdone >= SURE_AFTER || self.deaf >= SURE_AFTER
+        self.outdone >= SURE_AFTER || self.rounds_without_peers >= SURE_AFTER
     }
 
     pub(super) fn report(&self, is_elected: bool) -> Report {
         Report {
-            fitness: self.fitness,
-            claims: is_elected && !self.yields() && self.fitness != Fitness::Unknown,
+            health: self.health,
+            claims: is_elected && !self.yields() && self.health != Health::Unknown,
             is_closed: self.replaceable >= SURE_AFTER,
         }
     }
