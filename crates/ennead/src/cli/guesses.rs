@@ -8,14 +8,22 @@ use super::{Cli, split_at_command};
 use crate::error::CommandError;
 
 /// What people who know other tools or earlier versions try, and the command that they want.
-const GUESSES: [(&str, &str); 6] = [
+const GUESSES: [(&str, &str); 9] = [
     ("apply", "up"),
+    ("backup restore", "restore"),
     ("database shell", "psql"),
     ("destroy", "down"),
+    ("node drain", "node maintenance"),
     ("node ssh", "ssh"),
+    ("rollback", "app rollback"),
     ("secret recipients add", "people add"),
     ("secret recipients mine", "people key"),
 ];
+
+/// No single command reboots a node safely.
+const REBOOT: &str = "`ennead node update` reboots the nodes that need it; for any other reboot, run \
+    `ennead node maintenance NODE`, then `ennead ssh NODE -- reboot`, then \
+    `ennead node maintenance NODE --end`";
 
 /// The commands that destroy data, and therefore have no `--yes`.
 const NEED_A_NAME: [&str; 8] = [
@@ -32,6 +40,10 @@ const NEED_A_NAME: [&str; 8] = [
 /// Returns the error for arguments with a known guess; `None` if they have none.
 pub(crate) fn explain(words: &[String]) -> Option<CommandError> {
     let (global, command) = split_at_command(words);
+    if begins_with(command, "node reboot") {
+        return Some(CommandError::usage("there is no command `node reboot`").hint(REBOOT));
+    }
+
     let mut command = command.to_vec();
     let mut changes = Vec::new();
 

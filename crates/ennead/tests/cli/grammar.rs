@@ -16,6 +16,9 @@ fn a_guessed_command_fails_with_the_whole_right_command_line() {
         ("destroy", "down"),
         ("secret recipients add anna age1x", "people add anna age1x"),
         ("secret recipients mine", "people key"),
+        ("rollback shop", "app rollback shop"),
+        ("backup restore --yes", "restore --confirm NAME"),
+        ("node drain db-1", "node maintenance db-1"),
         ("destroy --yes", "down --confirm NAME"),
         ("-v node ssh db-1 -- ls --yes *", "-v ssh db-1 -- ls --yes '*'"),
     ] {
@@ -24,6 +27,7 @@ fn a_guessed_command_fails_with_the_whole_right_command_line() {
     }
 
     refused("apply -f a").expect_error("`up`").expect_hint("cli.");
+    refused("node reboot db-1").expect_hint("node maintenance NODE --end");
     assert!(refused("backup lsit").err.contains("'list'"));
 }
 
