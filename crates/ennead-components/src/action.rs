@@ -1,6 +1,7 @@
 //! Helpers that build the actions and conditions of declarations.
 
 use camino::Utf8PathBuf;
+use ennead_host::Command;
 use ennead_model::{ComponentName, Condition, NodeAction, OnChange, components};
 
 use crate::leaf::{CA_PATH, Purpose};
@@ -161,6 +162,11 @@ pub(crate) fn succeeds(argv: &[&str]) -> Condition {
         user: "root".to_owned(),
         stdout_contains: None,
     }
+}
+
+/// Like [`succeeds`], for a [`Command`] without input.
+pub(crate) fn passes(command: Command) -> Condition {
+    Condition::Command { argv: command.into_argv(), user: "root".to_owned(), stdout_contains: None }
 }
 
 /// Runs a command as root, unless the command `check` succeeds.

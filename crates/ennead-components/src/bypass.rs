@@ -4,6 +4,7 @@
 use std::net::Ipv4Addr;
 
 use camino::Utf8PathBuf;
+use ennead_host::Agent;
 use ennead_model::fleet::Prefix;
 use ennead_model::{Node, NodeName, OnChange};
 use serde::{Deserialize, Serialize};
@@ -50,6 +51,7 @@ pub(crate) fn add(to: &mut Declaration, name: &str, directory: &str, settings: &
     } else {
         String::new()
     };
+    let daemon = Agent::Bypass;
     let service = format!(
         "# Written by ennead.
 [Unit]
@@ -57,7 +59,7 @@ Description=Keeps traffic away from workers that are dead or have a bad network
 StartLimitIntervalSec=0
 
 [Service]
-ExecStart=/usr/local/bin/ennead node bypass {path}
+ExecStart={daemon} {path}
 {clean_up}Restart=always
 RestartSec=1s
 MemoryMax=256M

@@ -6,6 +6,7 @@
 
 use std::net::Ipv4Addr;
 
+use ennead_host::{Agent, Command};
 use ennead_model::{ComponentName, Node, NodeAction, NodeName, Risk};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -40,15 +41,11 @@ pub trait ComponentAction: Serialize + DeserializeOwned {
         NodeAction::Component { verb, arguments, deadline_s: self.timeout_s() }
     }
 
-    /// Returns the command with which ennead's `binary` runs the action on a node.
-    fn argv(&self, binary: &str) -> Vec<String> {
+    /// Returns the command that runs the action on a node.
+    fn command(&self) -> Command {
         let Encoded { verb, arguments } = Encoded::of(self);
-        let mut argv =
-            [binary, "node", "act", Self::COMPONENT.as_str(), &verb].map(str::to_owned).to_vec();
-        if !arguments.is_null() {
-            argv.push(arguments.to_string());
-        }
-        argv
+        let command = Agent::Act.command().args([Self::COMPONENT.as_str(), &verb]);
+        if arguments.is_null() { command } else { command.arg(arguments.to_string()) }
     }
 
     /// Reads an action that a node has received.

@@ -4,6 +4,7 @@
 use std::net::Ipv4Addr;
 
 use camino::Utf8PathBuf;
+use ennead_host::Agent;
 use ennead_model::{Node, NodeAction, NodeName, OnChange, components};
 use serde::{Deserialize, Serialize};
 
@@ -62,6 +63,7 @@ pub(crate) fn add(to: &mut Declaration, node: &Node, login: [Utf8PathBuf; 2]) {
     let settings = Settings { node: node.name.clone(), address: node.address, login };
     let unit_name = format!("{NAME}.service");
     let unit_path = format!("/etc/systemd/system/{unit_name}");
+    let daemon = Agent::Scripts;
     let service = format!(
         "# Written by ennead.
 [Unit]
@@ -69,7 +71,7 @@ Description=Keeps the scripts of frontends for pages of other versions
 StartLimitIntervalSec=0
 
 [Service]
-ExecStart=/usr/local/bin/ennead node scripts
+ExecStart={daemon}
 Restart=always
 RestartSec=1s
 User={NAME}

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use ennead_database::Text;
 use ennead_host::clock::{now, pause_for};
-use ennead_host::{Command, FileWrite, Host, HostError, Output, files};
+use ennead_host::{Agent, Command, FileWrite, Host, HostError, Output, files};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -112,7 +112,7 @@ impl Job {
     /// Returns the job's processes once they have done nothing in this many looks.
     async fn until_stalled(&self, host: &dyn Host, looks: u32) -> Vec<Process> {
         // A program of its own, because the host may be another machine, and `/proc` may hang.
-        let look = Command::new("/usr/local/bin/ennead").args(["node", "processes"]);
+        let look = Agent::Processes.command();
         let look = look.stdin(serde_json::json!(self.processes).to_string());
 
         let (mut before, mut unchanged) = (Reading::default(), 0);

@@ -99,11 +99,6 @@ enum Outlook {
     Failed,
 }
 
-/// Returns the command that runs a verb of the agent.
-pub(crate) fn agent(verb: &str) -> Command {
-    Command::new("/usr/local/bin/ennead").args(["node", verb])
-}
-
 /// Returns what this node knows of the platform, and a connection to its own API server.
 pub(crate) fn open_here() -> Result<(Gateway, Cluster), CommandError> {
     let text = files::read_text(GATEWAY_PATH.into()).or_exit(Exit::Internal)?;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use ennead_components::kubernetes::apps;
 use ennead_components::kubernetes::objects::annotate;
-use ennead_host::{clock, one_line};
+use ennead_host::{Agent, clock, one_line};
 use ennead_model::{AppName, sha256_hex};
 use ennead_node::migration::{Contents, Request, Task};
 use ennead_platform::progress::{say_with_time, tell_while};
@@ -22,7 +22,7 @@ use serde_json::json;
 
 use super::app_objects::manifest::{Item, Manifest};
 use super::app_objects::{self, Release};
-use super::cluster::{Awaited, Cluster, Failure, agent};
+use super::cluster::{Awaited, Cluster, Failure};
 use super::objects::prelude::*;
 use super::objects::{Job, Kind, Objects};
 use super::rollout::{Rollout, of_job};
@@ -144,7 +144,7 @@ async fn ask<A: DeserializeOwned>(
     task: Task,
 ) -> Result<A, CommandError> {
     let request = json!(Request { url: url.to_owned(), task }).to_string();
-    let command = agent("migration").stdin(request).deadline(REQUEST_MAX);
+    let command = Agent::Migration.command().stdin(request).deadline(REQUEST_MAX);
     let output = cluster.host.run(&command).await.or_exit(Exit::ApplyFailed)?;
 
     serde_json::from_slice(&output.stdout).map_err(|_| {

@@ -7,7 +7,7 @@
 
 use ennead_components::home::LOCK_PATH;
 use ennead_host::clock::timeout;
-use ennead_host::{Command, files};
+use ennead_host::{Agent, Command, files};
 use ennead_model::{App, AppName, NodeName};
 use ennead_platform::progress::{TELL_EVERY, say_with_time};
 use ennead_platform::session::Session;
@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
-use crate::cluster::{Cluster, agent, open_here};
+use crate::cluster::{Cluster, open_here};
 use crate::release::{IfUnchanged, Version};
 use crate::versions::{self, Versions};
 use crate::{deploy, find, origin, registries, routes};
@@ -97,7 +97,7 @@ async fn send(
 ) -> Result<Option<()>, CommandError> {
     let node = &cluster.server.name;
     let host = session.pool().host(node).await.or_exit(Exit::ApplyFailed)?;
-    let mut child = host.spawn(&agent("roll-out")).await.or_exit(Exit::ApplyFailed)?;
+    let mut child = host.spawn(&Agent::RollOut.command()).await.or_exit(Exit::ApplyFailed)?;
     let (Some(mut stdin), Some(mut stdout), Some(stderr)) =
         (child.stdin.take(), child.stdout.take(), child.stderr.take())
     else {

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD;
 use ennead_components::home::LOCK_PATH;
 use ennead_components::kubernetes::api::{Selector, items};
 use ennead_components::registry::PORT;
-use ennead_host::{clock, files};
+use ennead_host::{Agent, clock, files};
 use ennead_model::{AppName, Node, components};
 use ennead_platform::database::other_version;
 use ennead_platform::session::Session;
@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::app_objects::{self, Release};
-use crate::cluster::{Cluster, agent, first_to_answer, open_here};
+use crate::cluster::{Cluster, first_to_answer, open_here};
 use crate::objects::prelude::*;
 use crate::objects::{Deployment, Kind, Objects};
 use crate::oci::MANIFEST_TYPE;
@@ -82,7 +82,7 @@ async fn ask_node(
     node: &Node,
     input: &str,
 ) -> Result<Option<Survey>, CommandError> {
-    let output = session.pool().run(&node.name, &agent("survey").stdin(input)).await;
+    let output = session.pool().run(&node.name, &Agent::Survey.command().stdin(input)).await;
     let output = output.or_exit(Exit::ApplyFailed)?;
     match serde_json::from_slice::<Result<Survey, CommandError>>(&output.stdout) {
         Ok(answer) => answer.map(Some),

@@ -7,7 +7,7 @@ use ennead_components::Priority;
 use ennead_components::postgres::drill;
 use ennead_hcloud::lab::{AskError, LabClient};
 use ennead_hcloud::types::Server;
-use ennead_host::Command;
+use ennead_host::{Agent, Command};
 use ennead_model::inventory::Scope;
 use ennead_model::{Inventory, Known, NodeFacts, NodeName};
 use ennead_platform::session::Session;
@@ -96,7 +96,7 @@ impl Platform for Session {
         let failed = |error: &dyn std::error::Error| PlatformError::new(what.as_str(), error);
         let host = self.pool().host(node).await.map_err(|error| failed(&error))?;
         // The probe acts as a user, so it gets the priority of queries, not that of an observer.
-        let command = Priority::Query.command().args(["/usr/local/bin/ennead", "node", "probe"]);
+        let command = Priority::Query.command().args(Agent::Probe.command().into_argv());
         let mut child = host.spawn(&command).await.map_err(|error| failed(&error))?;
 
         let closed = || PlatformError { what: what.clone(), why: "it has no pipes".to_owned() };
@@ -129,8 +129,7 @@ impl Platform for Session {
     }
 
     async fn reset_fence_count(&self, node: &NodeName) -> Result<(), PlatformError> {
-        let command =
-            Command::new("/usr/local/bin/ennead").args(["node", "guard", "--forget-acts"]);
+        let command = Agent::ResetFenceCount.command();
         run_command(self, "reset the guards' count of fenced nodes", node, command).await?;
         Ok(())
     }

@@ -4,6 +4,7 @@
 //! this process's own files and environment through [`files`] and [`environment`]. Lints forbid
 //! other access. This keeps `check` and `plan` pure, and lets tests simulate the outside world.
 
+pub mod agent;
 mod causes;
 pub mod clock;
 pub mod command;
@@ -25,6 +26,7 @@ pub mod store;
 mod streams;
 pub mod terminal;
 
+pub use agent::Agent;
 pub use causes::{gist, one_line, with_causes};
 pub use command::{Command, Output};
 pub use fake::FakeHost;

@@ -5,7 +5,8 @@
 
 use ennead_components::volume_backup::{self, BackupKey};
 use ennead_components::volume_backup::{Kind, Prepare, Restore};
-use ennead_components::volumes::{State, command};
+use ennead_components::volumes::State;
+use ennead_host::Agent;
 use ennead_model::{NodeName, VolumeName};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
@@ -68,7 +69,7 @@ async fn prepare(session: &Session, found: &Found, restores: bool) -> Result<boo
     let request = Prepare { volume: name.clone(), backup_key, awaits_restore };
 
     let work = async {
-        let prepare = command("prepare").stdin(serde_json::json!(request).to_string());
+        let prepare = Agent::VolumesPrepare.command().stdin(serde_json::json!(request).to_string());
         volumes::run(session, worker, prepare, &format!("preparing the volume {name}")).await?;
         if awaits_restore {
             fill_and_release(session, worker, name, restores).await?;

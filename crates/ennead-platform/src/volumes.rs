@@ -6,7 +6,7 @@ use ennead_components::volume_backup::{self, Report, Task, Wait};
 use ennead_components::volume_backup::{Backup, Kind, Restore};
 use ennead_components::volumes::{self, State, Status};
 use ennead_components::{COPY_DEADLINE_S, backup};
-use ennead_host::{Command, Host as _, clock};
+use ennead_host::{Agent, Command, Host as _, clock};
 use ennead_model::{App, CloudInventory, Fleet, NodeName, VolumeName};
 use ennead_planner::plan::objects::volume_name;
 use ennead_terminal::error::{CommandError, OrExit as _, chain};
@@ -148,7 +148,7 @@ pub async fn backups(
     // Workers see only the repositories of the current passphrase.
     let moved = move_to_current_passphrase(session).await;
     let copied = copy_with_bucket(session).await;
-    let list = volumes::limited_command("backups").arg(volume.as_str());
+    let list = volumes::limited_command(Agent::VolumesBackups).arg(volume.as_str());
     let listed = run(session, worker, list, &format!("listing the backups of {volume}")).await?;
 
     let (backups, mut errors): (_, Vec<String>) =
@@ -224,7 +224,8 @@ pub async fn restore(
     worker: &NodeName,
     request: &Restore,
 ) -> Result<(), CommandError> {
-    let restore = volumes::limited_command("restore").stdin(serde_json::json!(request).to_string());
+    let restore = volumes::limited_command(Agent::VolumesRestore)
+        .stdin(serde_json::json!(request).to_string());
     let what = format!("restoring the volume {}", request.volume);
     run(session, worker, restore, &what).await.map(drop)
 }

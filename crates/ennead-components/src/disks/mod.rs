@@ -6,7 +6,7 @@ mod node;
 mod plan;
 mod volume;
 
-use ennead_host::{Command, Host};
+use ennead_host::{Agent, Host};
 use ennead_model::{ComponentName, Inventory, Notice, components};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -65,12 +65,6 @@ fn all_report(inventory: &Inventory, holds: fn(&Status) -> bool) -> bool {
     })
 }
 
-/// Returns the arguments that run `ennead node disks`.
-fn command(verb: &str, dirs: &[String]) -> Vec<String> {
-    let prefix = ["/usr/local/bin/ennead", "node", NAME, verb].map(str::to_owned);
-    [&prefix, dirs].concat()
-}
-
 async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
     if host.facts(SETTINGS_PATH.into()).await?.is_none()
         && host.facts(BACKINGS_PATH.into()).await?.is_none()
@@ -78,7 +72,7 @@ async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
         return Ok(Status::default());
     }
 
-    let output = host.run_ok(&Command::from_argv(&command("observe", &[]))).await?;
+    let output = host.run_ok(&Agent::DisksObserve.command()).await?;
     parse(NAME, "its status", &output.stdout)
 }
 

@@ -7,10 +7,11 @@
 use std::collections::BTreeSet;
 
 use camino::Utf8Path;
+use ennead_host::Agent;
 use ennead_model::{Condition, Node, NodeAction, components};
 
-use super::{NAME, UNIT, command, database_volume};
-use crate::action::{directory, file, succeeds};
+use super::{NAME, UNIT, database_volume};
+use crate::action::{directory, file, passes};
 use crate::{COPY_DEADLINE_S, Component, Context, Declaration};
 
 /// Directories with keys that stay unencrypted: a node needs them to unlock its disks, or to report
@@ -72,12 +73,12 @@ pub(crate) fn moves(
 
 /// Returns a condition that holds unless these directories are about to move.
 pub(crate) fn data_stays(dirs: &[String]) -> Condition {
-    succeeds(&command("are-moved", dirs).iter().map(String::as_str).collect::<Vec<_>>())
+    passes(Agent::DisksAreMoved.command().args(dirs))
 }
 
 fn move_dirs(dirs: &[String]) -> Option<NodeAction> {
     (!dirs.is_empty()).then(|| NodeAction::Command {
-        argv: command("move", dirs),
+        argv: Agent::DisksMove.command().args(dirs).into_argv(),
         stdin: None,
         user: "root".to_owned(),
         unless: Some(data_stays(dirs)),
@@ -133,7 +134,7 @@ mod tests {
                 for action in order_for(component, &context, node).actions {
                     match action {
                         NodeAction::Command { argv, .. }
-                            if argv.starts_with(&command("move", &[])) =>
+                            if argv.starts_with(&Agent::DisksMove.command().into_argv()) =>
                         {
                             assert!(!argv.iter().any(|it| shared.contains(&&**it)), "{argv:?}");
                             assert!(follows_disks(component), "{}", component.name);

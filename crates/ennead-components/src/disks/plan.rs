@@ -1,10 +1,10 @@
 //! What a node needs to open its disks.
 
+use ennead_host::Agent;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::{
-    HELPER_PORT, Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, command, database_volume,
-    volume_id,
+    HELPER_PORT, Helper, PROBLEM_PATH, SETTINGS_PATH, Settings, UNIT, database_volume, volume_id,
 };
 use crate::action::{file, succeeds, unit};
 use crate::{Context, Declaration, SecretRequest};
@@ -48,7 +48,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ),
         ],
         prepare: vec![NodeAction::Command {
-            argv: command("prepare", &[]),
+            argv: Agent::DisksPrepare.command().into_argv(),
             stdin: encrypted.then(|| Ref::new(RefKind::Secret, RECOVERY).to_string()),
             user: "root".to_owned(),
             unless: None,

@@ -4,11 +4,12 @@ use std::cmp::Reverse;
 use std::net::Ipv4Addr;
 
 use askama::Template;
+use ennead_host::Agent;
 use ennead_model::{Fleet, Node, NodeAction, OnChange, Ref, RefKind, Timing, components};
 use serde_json::json;
 
 use super::NAME;
-use crate::action::{directory, file, peers, succeeds, udp, unit};
+use crate::action::{directory, file, passes, peers, udp, unit};
 use crate::cloud_token::{holds_token, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
@@ -100,7 +101,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             &[CONFIG_PATH.into(), UNIT_PATH.into(), CLIENT.cert_path(), CA_PATH.into()],
         )],
         ports: vec![udp(options.echo_port, peers(&[NAME]), "echo requests of other guards")],
-        health: Some(succeeds(&["/usr/local/bin/ennead", "node", "guard", "--status"])),
+        health: Some(passes(Agent::GuardStatus.command())),
         alerts: include_str!("alerts.yml").to_owned(),
         health_deadline_s: HEALTH_DEADLINE_S,
         disruption: Disruption::InTurn,
@@ -111,9 +112,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
 /// Returns the action that keeps all guards from fencing for some seconds, or with 0, ends that.
 /// Any node with a guard can carry it out.
 pub fn hold(seconds: u32) -> NodeAction {
-    let argv = ["/usr/local/bin/ennead", "node", "guard", "--hold", &seconds.to_string()];
     NodeAction::Command {
-        argv: argv.map(str::to_owned).to_vec(),
+        argv: Agent::HoldGuards.command().arg(seconds.to_string()).into_argv(),
         stdin: None,
         user: "root".to_owned(),
         unless: None,

@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ennead_host::{Command, Host, clock};
+use ennead_host::{Agent, Command, Host, clock};
 use serde::{Deserialize, Serialize};
 
 use crate::component::ComponentError;
@@ -20,14 +20,15 @@ const GUARD_STATUS_PATH: &str = "/run/ennead/guard.json";
 const GUARD_STATUS_MAX_S: i64 = 60;
 const TAKE_OVER_MAX: Duration = Duration::from_mins(2);
 
-/// Runs the action `take-over`, unless a drill or another change is in progress.
+/// Runs its last arguments, unless a drill or another change is in progress.
 const TAKE_OVER: &str = r#"stay=$1 lock=$2 holder=$3 mark=$4 component=$5
 exec 8>> "$stay" 9>> "$lock"
 flock -n 8 && [ "0$(cat "$stay")" -lt "$(date +%s)" ] && flock -n 9 || exit 0
 printf 'the primary of %s returns to the home site' "$component" > "$holder"
 rm "$mark"
 echo started
-exec /usr/local/bin/ennead node act "$component" take-over "$6""#;
+shift 5
+exec "$@""#;
 
 /// Returns the command that waits for a return in progress, and keeps primaries from returning to
 /// its node for some time.
@@ -79,7 +80,9 @@ impl Return {
 
         let take_over =
             Command::new("sh").args(["-ec", TAKE_OVER, "sh", STAY_PATH, LOCK_PATH, HOLDER_PATH]);
-        let take_over = take_over.args([&mark, component, &serde_json::json!(self).to_string()]);
+        let action = Agent::Act.command().args([component, "take-over"]);
+        let action = action.arg(serde_json::json!(self).to_string());
+        let take_over = take_over.args([&mark, component]).args(action.into_argv());
         let has_run = !host.run_ok(&take_over.deadline(TAKE_OVER_MAX)).await?.stdout.is_empty();
         if has_run {
             tracing::info!(component, "the primary is back in the home site");

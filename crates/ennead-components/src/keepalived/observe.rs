@@ -2,12 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use ennead_host::{Command, Host};
+use ennead_host::{Agent, Host};
 use ennead_model::Role;
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
-use super::plan::STATUS;
 use crate::component::ComponentError;
 use crate::status::{InstanceStatus, Metrics, parse};
 
@@ -40,7 +39,7 @@ pub(super) async fn read(host: &dyn Host) -> Result<Status, ComponentError> {
 }
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
-    let works = host.run(&Command::from_argv(&STATUS.map(str::to_owned))).await?.success();
+    let works = host.run(&Agent::EntryStatus.command()).await?.success();
     Ok(Status { works, ..read(host).await? })
 }
 

@@ -3,11 +3,12 @@
 use std::net::Ipv4Addr;
 
 use askama::Template;
+use ennead_host::Agent;
 use ennead_model::{Condition, Entry, Node, OnChange, Ref, RefKind, SiteName};
 
 use super::NAME;
 use super::apply::OUT_OF_USE;
-use crate::action::{directory, file, peers, port, script, succeeds, tcp, unit};
+use crate::action::{directory, file, passes, peers, port, script, tcp, unit};
 use crate::cloud_token::{holds_token, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
@@ -32,8 +33,6 @@ pub const YIELDS_PATH: &str = "/run/ennead-yields-until";
 const UNIT_NAME: &str = "ennead-entry.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-entry.service";
 const HEALTH_DEADLINE_S: u32 = 30;
-/// The command that succeeds if the daemon works. It prints metrics.
-pub(super) const STATUS: [&str; 4] = ["/usr/local/bin/ennead", "node", "entry", "--status"];
 /// Priority of the first load balancer of a site, in the order of their names. Each further one
 /// gets one less.
 const PRIORITY_MAX: usize = 200;
@@ -159,7 +158,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             OnChange::Restart,
             &[CONFIG_PATH.into(), UNIT_PATH.into(), CLIENT.cert_path(), CA_PATH.into()],
         )],
-        health: Some(succeeds(&STATUS)),
+        health: Some(passes(Agent::EntryStatus.command())),
         health_deadline_s: HEALTH_DEADLINE_S,
         alerts: include_str!("alerts.yml").to_owned(),
         ..Declaration::default()
@@ -270,7 +269,8 @@ fn elect(context: &Context<'_>, node: &Node, others: &[Peer], declaration: &mut 
     declaration.ports.push(port(0, Protocol::Vrrp, peers(&[NAME]), purpose));
 
     let is_active = Condition::UnitActive { unit: "keepalived.service".to_owned() };
-    declaration.health = Some(Condition::All { of: vec![is_active, succeeds(&STATUS)] });
+    declaration.health =
+        Some(Condition::All { of: vec![is_active, passes(Agent::EntryStatus.command())] });
 }
 
 fn config<'a>(context: &'a Context<'_>, node: &'a Node, peers: &'a [Peer]) -> Config<'a> {

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
+use ennead_host::Agent;
 use ennead_model::{Node, NodeAction, components};
 use serde::{Deserialize, Serialize};
 
@@ -25,8 +26,11 @@ pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 2] {
     let (server_type, components) = (String::new(), BTreeSet::new());
     let node = Node { server_type, components, memory_bytes: 0, cores: 0, ..node.clone() };
     let registries = context.fleet.running(components::REGISTRY).map(|it| it.address).collect();
-    let sshd = "# Written by ennead. Asks Kubernetes about keys that are in no file.\n\
-                AuthorizedKeysCommand /usr/local/bin/ennead node authorize-key %u %k\nAuthorizedKeysCommandUser root\n";
+    let sshd = format!(
+        "# Written by ennead. Asks Kubernetes about keys that are in no file.\n\
+         AuthorizedKeysCommand {} %u %k\nAuthorizedKeysCommandUser root\n",
+        Agent::AuthorizeKey
+    );
 
     [
         file(GATEWAY_PATH, serde_json::json!(Gateway { node, registries }).to_string()),

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ennead_database::Identifier;
 use ennead_database::superuser::Request;
-use ennead_host::Command;
+use ennead_host::{Agent, Command};
 
 use super::plan::{CONFIG_PATH, USER};
 use super::{PLATFORM, PORT, SOCKET_DIRECTORY};
@@ -88,7 +88,7 @@ pub fn log_in(client: Command, role: Option<&Identifier>) -> Command {
 pub fn relay(role: Option<&Identifier>) -> (Command, &str) {
     let account = role.map_or(USER, Identifier::as_str);
     let socket = format!("{SOCKET_DIRECTORY}/.s.PGSQL.{PORT}");
-    let relay = Command::new("/usr/local/bin/ennead").args(["node", "relay", &socket]);
+    let relay = Agent::Relay.command().arg(socket);
     (confined(relay, account), account)
 }
 

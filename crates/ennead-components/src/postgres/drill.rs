@@ -26,7 +26,7 @@ pub fn kill_patroni() -> Command {
 /// Returns the command that moves the primary from one node to another.
 pub fn switchover(from: &NodeName, to: Option<&NodeName>) -> Command {
     let wanted = HandOver { node: from.clone(), address: None, to: to.cloned() };
-    Command::from_argv(&Action::SwitchOver(wanted).argv("/usr/local/bin/ennead"))
+    Action::SwitchOver(wanted).command()
 }
 
 #[cfg(test)]

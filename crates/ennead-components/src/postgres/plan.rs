@@ -232,7 +232,7 @@ fn add_data(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     let hand_over = Action::HandOverPrimary(HandOver::of(node));
     let has_others = context.fleet.running(NAME).count() > 1;
     to.before_move.extend(has_others.then(|| NodeAction::Command {
-        argv: hand_over.argv("/usr/local/bin/ennead"),
+        argv: hand_over.command().into_argv(),
         stdin: None,
         user: "root".to_owned(),
         unless: Some(crate::disks::data_stays(&to.data)),

@@ -10,7 +10,7 @@ use super::caches::{METRICS_SECRET, PROBE_SECRET, secrets};
 use super::instance::Nodes;
 use super::{ADMIN_SECRET, Cache, NAME, Options, cache_secret, caches, memory_mib, replicas_least};
 use crate::action::{
-    directory, file, metrics, owned_file, peers, secret_file, succeeds, tcp, unit, unit_off,
+    directory, file, metrics, owned_file, passes, peers, secret_file, tcp, unit, unit_off,
 };
 use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -154,7 +154,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         exporters: vec![exporter()],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
-        health: Some(succeeds(&["/usr/local/bin/ennead", "node", "act", NAME, "test"])),
+        health: Some(passes(Action::Test.command())),
         health_deadline_s: HEALTH_DEADLINE_S,
         disruption: Disruption::OneAtATime,
         memory_mib: memory_mib(context),

@@ -4,8 +4,8 @@ mod check;
 mod node;
 mod plan;
 
-use ennead_host::{Command, Host};
-use ennead_model::{ComponentName, Fleet, Node, Notice, Site, VolumeName, components};
+use ennead_host::{Agent, Command, Host};
+use ennead_model::{ComponentName, Fleet, Node, Notice, Site, VolumeGroup, VolumeName, components};
 use serde::{Deserialize, Serialize};
 
 pub use node::{
@@ -70,14 +70,19 @@ pub fn movers(fleet: &Fleet) -> impl Iterator<Item = &Node> {
     watchers(fleet).filter(|node| holds_token(node))
 }
 
-/// Returns the command `ennead node volumes VERB`.
-pub fn command(verb: &str) -> Command {
-    Command::new("/usr/local/bin/ennead").args(["node", NAME, verb])
+/// Returns the program and arguments that wait until a worker has mounted volumes.
+pub fn mount(group: &VolumeGroup) -> Vec<String> {
+    Agent::VolumesMount.command().args(group.iter().map(VolumeName::as_str)).into_argv()
 }
 
-/// Like [`command`], with limits, for a verb that runs restic.
-pub fn limited_command(verb: &str) -> Command {
-    limited(&format!("Backups of a volume: {verb}"), RESTIC_PERCENT, command(verb))
+/// Returns the program and arguments that stop the applications of volumes, and unmount them.
+pub fn release(group: &VolumeGroup) -> Vec<String> {
+    Agent::VolumesRelease.command().args(group.iter().map(VolumeName::as_str)).into_argv()
+}
+
+/// Returns a command of the agent that runs restic, with limits.
+pub fn limited_command(agent: Agent) -> Command {
+    limited(&format!("Backups of a volume ({})", agent.words()), RESTIC_PERCENT, agent.command())
 }
 
 /// Returns the volumes that are attached to a worker.
@@ -85,7 +90,7 @@ pub fn limited_command(verb: &str) -> Command {
 /// # Errors
 /// The worker does not answer, or does not have the component.
 pub async fn statuses(host: &dyn Host) -> Result<Vec<Status>, ComponentError> {
-    let output = host.run_ok(&command("status")).await?;
+    let output = host.run_ok(&Agent::VolumesStatus.command()).await?;
     parse(NAME, "the status of the volumes", &output.stdout)
 }
 

@@ -1,9 +1,10 @@
 //! What a worker needs to mount volumes and to back them up.
 
+use ennead_host::Agent;
 use ennead_model::{Condition, Node, OnChange, Ref, RefKind, components};
 
 use super::{KEY_PATH, PORT, SETTINGS_PATH, Settings, VolumeSettings};
-use crate::action::{directory, file, peers, secret_file, succeeds, tcp, unit};
+use crate::action::{directory, file, passes, peers, secret_file, tcp, unit};
 use crate::kubernetes::pod_volumes::LINKS;
 use crate::{Context, Declaration, Priority, SecretRequest, kubelet};
 
@@ -48,7 +49,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             of: vec![
                 Condition::UnitActive { unit: UNIT.to_owned() },
                 Condition::UnitActive { unit: FLUSH_UNIT.to_owned() },
-                succeeds(&["/usr/local/bin/ennead", "node", "volumes", "check"]),
+                passes(Agent::VolumesCheck.command()),
             ],
         }),
         health_deadline_s: HEALTH_DEADLINE_S,

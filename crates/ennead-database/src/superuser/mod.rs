@@ -29,8 +29,8 @@ mod vetting;
 use std::convert::Infallible;
 use std::time::Duration;
 
-use ennead_host::Command;
 use ennead_host::clock::pause_for;
+use ennead_host::{Agent, Command};
 use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -160,8 +160,7 @@ impl Request {
     /// Returns the command that executes this request on a node, and prints the answer as JSON. It
     /// must run under the account of the instance whose socket is in `socket_directory`.
     pub fn command(&self, socket_directory: &str) -> Command {
-        let command = Command::new("/usr/local/bin/ennead");
-        command.args(["node", "database", socket_directory]).stdin(json!(self).to_string())
+        Agent::Database.command().arg(socket_directory).stdin(json!(self).to_string())
     }
 
     /// Executes this request, and returns the answer.

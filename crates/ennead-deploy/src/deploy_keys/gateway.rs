@@ -9,7 +9,7 @@ use ennead_components::home::{HOLDER_PATH, LOCK_PATH};
 use ennead_components::kubernetes::apps::Origin;
 use ennead_components::kubernetes::deploy_keys::Gateway;
 use ennead_host::clock::{self, pause_for, wait_until};
-use ennead_host::{Command, Host as _, LocalHost, environment, files, terminal};
+use ennead_host::{Agent, Command, Host as _, LocalHost, environment, files, terminal};
 use ennead_model::{App, AppName};
 use ennead_platform::progress::tell_while;
 use ennead_terminal::error::{CommandError, OrExit as _};
@@ -62,7 +62,8 @@ pub async fn authorize(user: &str, key: &str) -> Result<Option<String>, CommandE
     let id = id(key);
     if user == "root" && current(&open_here()?.1, &id).await?.is_some() {
         return Ok(Some(format!(
-            r#"restrict,pty,command="/usr/local/bin/ennead node serve-key {id}" ssh-ed25519 {key}"#
+            r#"restrict,pty,command="{} {id}" ssh-ed25519 {key}"#,
+            Agent::ServeKey
         )));
     }
     Ok(None)

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{DIRECT_URL, migration_name};
 use ennead_components::kubernetes::variables::COPY_PREFIX;
-use ennead_host::Command;
 use ennead_host::clock::{self, pause_for, wait_until};
+use ennead_host::{Agent, Command};
 use ennead_model::AppName;
 use ennead_node::migration::Task;
 use ennead_terminal::error::CommandError;
@@ -32,7 +32,7 @@ pub(super) fn unit(app: &AppName, lock_timeout_s: u32) -> Command {
         .args(["--quiet", "--collect"])
         .arg(format!("--unit=ennead-migration-{app}-{}", clock::now().as_millisecond()))
         .args(properties.map(|property| format!("--property={property}")))
-        .args(["/usr/local/bin/ennead", "node", "watch-migration", app.as_str()])
+        .args(Agent::WatchMigration.command().arg(app.as_str()).into_argv())
         .arg(lock_timeout_s.to_string())
 }
 

@@ -6,6 +6,7 @@ use async_trait::async_trait;
 use ennead_audit::wire::{
     AppendAnswer, AppendRequest, ReadAnswer, ReadRequest, WIRE_FORMAT_VERSION,
 };
+use ennead_host::Agent;
 use ennead_model::NodeName;
 
 use super::error::NodeError;
@@ -21,13 +22,13 @@ impl Copies for NodePool {
     async fn read(&self, node: &NodeName, from: u64) -> Result<ReadAnswer, String> {
         let request = ReadRequest { format_version: WIRE_FORMAT_VERSION, from };
         let input = json(node, &request).map_err(|error| error.to_string())?;
-        with_timeout(self.call(node, "audit read", input, COPY)).await
+        with_timeout(self.call(node, Agent::AuditRead, input, COPY)).await
     }
 
     async fn append(&self, node: &NodeName, lines: Vec<String>) -> Result<AppendAnswer, String> {
         let request = AppendRequest { format_version: WIRE_FORMAT_VERSION, lines };
         let input = json(node, &request).map_err(|error| error.to_string())?;
-        with_timeout(self.call(node, "audit append", input, COPY)).await
+        with_timeout(self.call(node, Agent::AuditAppend, input, COPY)).await
     }
 }
 

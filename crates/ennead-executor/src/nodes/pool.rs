@@ -8,7 +8,7 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::artifact::DIR;
 use ennead_host::{
-    Command, Host as _, HostError, Identity, Output, SshHost, SshTarget, one_line, ssh,
+    Agent, Command, Host as _, HostError, Identity, Output, SshHost, SshTarget, one_line, ssh,
 };
 use ennead_model::inventory::Scope;
 use ennead_model::reach::{ReachAnswer, ReachRequest};
@@ -269,7 +269,7 @@ impl NodePool {
 
         let program = self.program().await?;
         let path = self.directories.versions.join(program.file_name());
-        let command = Command::new(path.as_str()).args(["node", "apply"]).deadline(deadline);
+        let command = Agent::Apply.command_of(path.as_str()).deadline(deadline);
         let command = command.stdin(json(&order.node, order)?);
 
         let mut output = run(&entry, &command).await?;
@@ -296,7 +296,7 @@ impl NodePool {
         let fresh = entry.new_connection(&order.component);
         fresh.close().await;
 
-        let command = Command::new(program.as_str()).args(["node", "confirm"]);
+        let command = Agent::Confirm.command_of(program.as_str());
         let command = command.deadline(CONFIRM).stdin(json(&order.node, order)?);
         let answer = match reach::wait(&fresh, self.reconnect).await {
             Ok(host) => host.run(&command).await.map_err(|error| from_host(&order.node, error)),
@@ -324,7 +324,7 @@ impl NodePool {
     pub async fn observe_scope(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
         let call = async {
             let request = serde_json::json!(scope).to_string();
-            let answer = self.call(node, "observe", request, OBSERVE).await?;
+            let answer = self.call(node, Agent::Observe, request, OBSERVE).await?;
             let mut facts = super::previous::node_facts(answer).map_err(|error| {
                 let command = "ennead node observe".to_owned();
                 NodeError::Answer { node: node.clone(), command, what: error.to_string() }
@@ -344,7 +344,7 @@ impl NodePool {
     /// # Errors
     /// [`NodeError`] if the node gives no answer.
     pub async fn test(&self, node: &NodeName, condition: &Condition) -> Result<Tested, NodeError> {
-        self.call(node, "test", json(node, condition)?, TEST).await
+        self.call(node, Agent::Test, json(node, condition)?, TEST).await
     }
 
     /// Makes a node test connections to ports of other nodes. Changes nothing.
@@ -356,7 +356,7 @@ impl NodePool {
         node: &NodeName,
         request: &ReachRequest,
     ) -> Result<ReachAnswer, NodeError> {
-        self.call(node, "reach", json(node, request)?, REACH).await
+        self.call(node, Agent::Reach, json(node, request)?, REACH).await
     }
 
     /// Runs a command on a node. Any exit status is `Ok`.
@@ -378,18 +378,18 @@ impl NodePool {
     pub(super) async fn call<T: DeserializeOwned>(
         &self,
         node: &NodeName,
-        verb: &str,
+        agent: Agent,
         request: String,
         limit: Duration,
     ) -> Result<T, NodeError> {
         let entry = self.entry(node)?;
 
         // Run with low priority, so that these calls do not delay the node's services.
-        let command = Command::new("nice").args([self.directories.link.as_str(), "node"]);
-        let command = command.args(verb.split(' ')).stdin(request);
+        let command = agent.command_of(self.directories.link.as_str());
+        let command = Command::new("nice").args(command.into_argv()).stdin(request);
         let output = run(&entry, &command.deadline(limit)).await?;
 
-        let name = format!("ennead node {verb}");
+        let name = format!("ennead node {}", agent.words());
         if output.status == NOT_FOUND {
             let what = "the ennead binary is not on it yet".to_owned();
             return Err(NodeError::Answer { node: node.clone(), command: name, what });

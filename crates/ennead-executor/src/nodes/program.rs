@@ -27,7 +27,7 @@ pub struct Directories {
 
 impl Default for Directories {
     fn default() -> Self {
-        Self { versions: "/opt/ennead/bin".into(), link: "/usr/local/bin/ennead".into() }
+        Self { versions: "/opt/ennead/bin".into(), link: ennead_host::agent::BINARY.into() }
     }
 }
 

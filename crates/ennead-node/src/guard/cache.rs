@@ -7,7 +7,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_components::{ComponentAction as _, valkey};
-use ennead_host::Command;
 use ennead_host::clock::pause_for;
 
 use super::tasks::Tasks;
@@ -48,7 +47,7 @@ pub(crate) async fn watch(tasks: Arc<Tasks>) {
             continue;
         }
 
-        let command = Command::from_argv(&valkey::Action::StepDown.argv("/usr/local/bin/ennead"));
+        let command = valkey::Action::StepDown.command();
         match tasks.world.run(&command.deadline(COMMAND_MAX)).await {
             Ok(_) => fault.is_handled = true,
             Err(error) => tracing::warn!(%error, "a cache's primary stays on this bad network"),

@@ -147,7 +147,7 @@ async fn spread_soon(world: &dyn World) {
         "--on-active=30s",
         "--timer-property=AccuracySec=1s",
     ]);
-    let spread = later.args(kubernetes::Action::SpreadNow.argv("/usr/local/bin/ennead"));
+    let spread = later.args(kubernetes::Action::SpreadNow.command().into_argv());
     if let Err(error) = world.run(&spread.deadline(COMMAND_MAX)).await {
         tracing::warn!(%error, "replicas are not spread yet");
     }

@@ -186,7 +186,7 @@ impl<'a> Steps<'a> {
             self.in_cloud(node, &format!("attach-volume/{volume}"), action, CLOUD_S);
         }
 
-        self.on_worker(node, &target.name, "mount-volumes", "mount", group, MOUNT_S);
+        self.on_worker(node, &target.name, "mount-volumes", volumes::mount, group, MOUNT_S);
     }
 
     /// Unmounts a group on a worker, after stopping the applications that use it.
@@ -199,7 +199,7 @@ impl<'a> Steps<'a> {
         }
         // The running version may have a longer time than the spec's.
         let deadline_s = MOUNT_S + ennead_model::App::STOP_SECONDS_MAX;
-        self.on_worker(node, worker, "release-volumes", "release", group, deadline_s)
+        self.on_worker(node, worker, "release-volumes", volumes::release, group, deadline_s)
             .restarts()
             .notices(notices);
     }
@@ -209,12 +209,12 @@ impl<'a> Steps<'a> {
         node: &Node,
         worker: &NodeName,
         task: &str,
-        verb: &str,
+        argv: fn(&VolumeGroup) -> Vec<String>,
         group: &VolumeGroup,
         deadline_s: u32,
     ) -> Added<'_> {
         let action = NodeAction::Command {
-            argv: volumes::command(verb).args(group.iter().map(VolumeName::as_str)).into_argv(),
+            argv: argv(group),
             stdin: None,
             user: "root".to_owned(),
             unless: None,

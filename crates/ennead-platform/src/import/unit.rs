@@ -6,7 +6,7 @@ use ennead_components::postgres::{SOCKET_DIRECTORY, extensions, subscription_err
 use ennead_database::superuser::{Request, loader};
 use ennead_database::{Identifier, Password, Text};
 use ennead_host::clock::{Stopwatch, pause_for};
-use ennead_host::{Command, Host as _};
+use ennead_host::{Agent, Command, Host as _};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::units::size;
@@ -81,7 +81,7 @@ impl Job<'_> {
             .args(["--quiet", "--expand-environment=no"])
             .args(options)
             .args(properties.map(|property| format!("--property={property}")))
-            .args(["/usr/local/bin/ennead", "node", "import"])
+            .args(Agent::Import.command().into_argv())
     }
 
     /// Runs a read-only task, and returns what it found.

@@ -325,6 +325,24 @@ mod tests {
     use crate::cli::Cli;
 
     #[test]
+    fn every_command_that_ennead_calls_exists() {
+        let root = AgentCli::command();
+        for agent in ennead_host::Agent::ALL {
+            let mut command = root.find_subcommand("node").unwrap();
+            for word in agent.words().split(' ') {
+                if let Some(option) = word.strip_prefix("--") {
+                    assert!(
+                        command.get_arguments().any(|it| it.get_long() == Some(option)),
+                        "{agent}"
+                    );
+                } else {
+                    command = command.find_subcommand(word).unwrap_or_else(|| panic!("{agent}"));
+                }
+            }
+        }
+    }
+
+    #[test]
     fn no_verb_of_the_operator_calls_the_agent() {
         AgentCli::command().debug_assert();
         for verb in Cli::command().find_subcommand("node").unwrap().get_subcommands() {

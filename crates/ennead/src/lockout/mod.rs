@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 use ennead_audit::{Tally, Verdict};
 use ennead_deploy::renew_secrets;
-use ennead_host::{Command, clock};
+use ennead_host::{Agent, clock};
 use ennead_model::components;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c};
@@ -227,8 +227,7 @@ async fn replace_acme_account(session: &Session) -> Result<(), CommandError> {
     };
 
     say_with_time("replacing the ACME account of the public certificates");
-    let replace =
-        Command::new("/usr/local/bin/ennead").args(["node", "entry", "--replace-account"]);
+    let replace = Agent::ReplaceAcmeAccount.command();
     session.run_on(&node.name, replace).await.map(drop)
 }
 

@@ -55,7 +55,7 @@ pub async fn back_up_to_bucket(
 ) -> Result<(), ComponentError> {
     let action = Action::BackUpToBucket { stanza: stanza.to_owned(), full };
     let run = Command::new("systemd-run").args(["--quiet", "--collect", "--wait", "--pipe"]);
-    let output = host.run(&run.args(action.argv("/usr/local/bin/ennead")).deadline(LONG)).await?;
+    let output = host.run(&run.args(action.command().into_argv()).deadline(LONG)).await?;
     if output.success() {
         return Ok(());
     }

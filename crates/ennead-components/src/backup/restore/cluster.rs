@@ -236,7 +236,7 @@ impl Restore {
 
         let binary = environment::executable().map_err(|error| failure(error.to_string()))?;
         let run = Command::new("systemd-run").args(["--quiet", "--collect", "--unit", UNIT]);
-        host.run_ok(&run.args(make.argv(binary.as_str()))).await?;
+        host.run_ok(&run.arg(binary.as_str()).args(make.command().args)).await?;
         Ok(true)
     }
 

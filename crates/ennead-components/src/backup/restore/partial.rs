@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use ennead_database::{Identifier, Text};
-use ennead_host::{Command, FileWrite, Host, with_causes};
+use ennead_host::{Agent, Command, FileWrite, Host, with_causes};
 use ennead_model::{DatabaseName, Digest, NodeName};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,6 @@ pub const PORT: u16 = 8434;
 /// `application_name` is this and the database's name. Every role can see that.
 pub const MARK: &str = "ennead restores ";
 
-const BINARY: &str = "/usr/local/bin/ennead";
 /// The unit of the sandbox that loads.
 const CLIENT_UNIT: &str = "ennead-restore-client.service";
 /// A unit that is stopped first deletes what it has written.
@@ -246,7 +245,7 @@ pub const ALL_OR_NOTHING: &str = "a table or database is either restored complet
 
 /// Returns a command that succeeds if the node's binary can take part in a restore.
 pub fn is_supported() -> Command {
-    Command::new(BINARY).args(["node", "restore-client", "--help"])
+    Agent::RestoreClient.command().arg("--help")
 }
 
 /// Starts the unit of an order, in place of one that has ended.
@@ -277,14 +276,14 @@ pub async fn start(host: &dyn Host, ticket: &Ticket, order: &Order) -> Result<()
         .args(["--quiet", "--collect", "--unit", &part.unit()])
         .args(PROPERTIES.map(|property| format!("--property={property}")))
         .arg(format!("--property=StandardInput=file:{}", part.order_path()));
-    host.run_ok(&run.args([BINARY, "node", "restore"])).await?;
+    host.run_ok(&run.args(Agent::Restore.command().into_argv())).await?;
     Ok(())
 }
 
 /// Returns the command that runs `ennead node restore-client` in the sandbox of `psql`, under the
 /// account of a role from `Request::StandIn`, or else the superuser's. It ends with [`Part::Load`].
 pub fn client(order: String, role: Option<&Identifier>) -> Command {
-    let client = Command::new(BINARY).args(["node", "restore-client"]).arg(order);
+    let client = Agent::RestoreClient.command().arg(order);
     let options =
         [format!("--unit={CLIENT_UNIT}"), format!("--property=BindsTo={}", Part::Load.unit())];
     postgres::confined_with(client, account(role), &options)

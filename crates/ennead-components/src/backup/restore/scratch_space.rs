@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use ennead_host::clock::pause_for;
-use ennead_host::{Command, Host};
+use ennead_host::{Agent, Command, Host};
 use serde::{Deserialize, Serialize};
 
 use crate::backup::failure;
@@ -51,18 +51,14 @@ pub struct ScratchVolume {
 
 /// Mounts an empty encrypted directory at one of [`DIRS`]. Nothing may run there.
 pub(crate) async fn open(host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
-    host.run_ok(&agent("open-scratch", dir)).await?;
+    host.run_ok(&Agent::DisksOpenScratch.command().arg(dir).deadline(LONG)).await?;
     Ok(())
 }
 
 /// Removes that directory and its key, if there is one.
 pub(crate) async fn close(host: &dyn Host, dir: &str) -> Result<(), ComponentError> {
-    host.run_ok(&agent("close-scratch", dir)).await?;
+    host.run_ok(&Agent::DisksCloseScratch.command().arg(dir).deadline(LONG)).await?;
     Ok(())
-}
-
-fn agent(verb: &str, dir: &str) -> Command {
-    Command::new("/usr/local/bin/ennead").args(["node", "disks", verb, dir]).deadline(LONG)
 }
 
 /// Returns whether a database of this size fits on the file system of a directory.

@@ -1,6 +1,7 @@
 //! Files and units to restore backups on a node: for restore tests, and for copies to inspect.
 
 use askama::Template;
+use ennead_host::Agent;
 use ennead_model::{Node, NodeAction, OnChange};
 
 use super::restore_test::{self, Prove};
@@ -133,6 +134,6 @@ fn load_units() -> NodeAction {
 fn end_before_move() -> NodeAction {
     let end = format!("systemctl stop {} && systemctl start {}", restore_test::SERVICE, copy::END);
     let is_unused = format!("! grep -q ' {HOME}/' /proc/self/mounts");
-    let stays = format!("{is_unused} || /usr/local/bin/ennead node disks are-moved {HOME}");
+    let stays = format!("{is_unused} || {} {HOME}", Agent::DisksAreMoved);
     run_unless(&["sh", "-c", &end], &["sh", "-c", &stays], crate::COPY_DEADLINE_S)
 }

@@ -12,7 +12,7 @@ use std::time::Duration;
 use ennead_components::postgres::{self, SOCKET_DIRECTORY, log_in};
 use ennead_components::supabase::{DATABASE, STORAGE};
 use ennead_database::{Connection, Identifier};
-use ennead_host::Command;
+use ennead_host::Agent;
 use ennead_model::{App, NodeName, Severity};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
@@ -242,9 +242,13 @@ impl Owner<'_> {
 
         let (file, original) = (migration.file.clone(), migration.text.clone());
         let order = migrate::Order { file, original, adapted: migration.adapted() };
-        let script = Command::new("/usr/local/bin/ennead")
-            .args(["node", "migrate-project", "--"])
-            .args(["--host", SOCKET_DIRECTORY, "--dbname", DATABASE]);
+        let script = Agent::MigrateProject.command().args([
+            "--",
+            "--host",
+            SOCKET_DIRECTORY,
+            "--dbname",
+            DATABASE,
+        ]);
         let script = log_in(script, Some(&self.role)).stdin(json!(order).to_string());
 
         let script = script.deadline(MIGRATION_MAX);
