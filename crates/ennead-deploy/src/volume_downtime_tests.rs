@@ -144,7 +144,9 @@ impl Kubernetes {
             [_, "telnet://localhost"] => {
                 self.questions += 1;
                 let state = if self.questions > 1 { "UP" } else { "DOWN" };
-                return format!("# pxname\nroute_shop,BACKEND,0,{state},0\n");
+                return format!(
+                    "# pxname,svname,scur,status,weight\nroute_shop,BACKEND,0,{state},0\n"
+                );
             }
             _ => {}
         }

@@ -7,18 +7,18 @@ pub(crate) mod gate;
 mod hosts;
 mod limits;
 mod notices;
-mod observe;
 mod plan;
 mod public;
 mod spec;
+mod tables;
 mod web;
 
 pub use availability::{PROBE_PASSWORD_PATH, PROBED_PATH, probed_routes};
 pub use limits::Limits;
-pub use observe::serves;
 pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};
 pub use public::PUBLIC_UNIT;
 pub use spec::Options;
+pub use tables::{Server, Statistics, serves};
 pub(crate) use web::PODS_PATH;
 pub use web::{
     NO_APPLICATION, PUBLIC_PATH, PUBLIC_SOCKET, PUBLIC_STATUS_PORT, REPORT_MAP, THUMBPRINT_PATH,

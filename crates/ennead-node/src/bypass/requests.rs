@@ -8,13 +8,14 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
+use ennead_components::haproxy::Server;
 use ennead_components::kubernetes::NODE_PORTS;
 use ennead_host::Command;
 use ennead_host::clock::Stopwatch;
 use tokio::sync::watch::Receiver;
 
 use super::{CLOSE, State, States, are_healthy, execute, unreachable, wait_for_change};
-use crate::haproxy::{Haproxy, HaproxyError, Server};
+use crate::haproxy::{Haproxy, HaproxyError};
 use crate::world::World;
 
 /// Short, because a drained worker must serve again as soon as it has the last replica.

@@ -9,6 +9,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use camino::Utf8Path;
+use ennead_components::haproxy::Statistics;
 use ennead_components::keepalived::{OUT_OF_USE, YIELDS_PATH};
 use ennead_host::Command;
 use ennead_host::clock::{Stopwatch, pause_for};
@@ -22,7 +23,7 @@ use super::probe::{ANSWER_MAX, probe, publish};
 use super::status::Board;
 use crate::etcd::{Etcd, Keys, Part, Txn};
 use crate::guard::bad_networks;
-use crate::haproxy::{Haproxy, Statistics};
+use crate::haproxy::Haproxy;
 use crate::world::World;
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);

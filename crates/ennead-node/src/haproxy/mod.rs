@@ -9,13 +9,11 @@
 //!
 //! Source: HAProxy 3.0 management guide, "set server", "show servers state"; `src/server.c`.
 
-mod tables;
-
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use camino::Utf8Path;
-use ennead_components::haproxy::{PUBLIC_SOCKET, SOCKET};
+use ennead_components::haproxy::{PUBLIC_SOCKET, SOCKET, Server, Statistics};
 use ennead_model::NodeName;
 use thiserror::Error;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -23,7 +21,6 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 
 use crate::world::World;
-pub(crate) use tables::{Server, Statistics};
 
 /// The public HAProxy is not trusted with this process's memory. Enough to list 100,000 sessions.
 const REPLY_BYTES_MAX: u64 = 64 << 20;
@@ -86,8 +83,7 @@ impl<'a> Haproxy<'a> {
     /// Returns whether the checks find a server for a backend.
     pub(crate) async fn is_up(self, backend: &str) -> Result<bool, HaproxyError> {
         // Lists all backends, because a name would select the frontend of that name.
-        let rows = Statistics::parse_all(&self.ask("show stat -1 2 -1").await?);
-        Ok(rows.iter().any(|row| row.backend == backend && row.status == "UP"))
+        Ok(Statistics::is_backend_up(&self.ask("show stat -1 2 -1").await?, backend))
     }
 
     /// Returns a row for each server.

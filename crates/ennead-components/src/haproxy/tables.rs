@@ -14,20 +14,20 @@ const COLUMNS_MAX: usize = 512;
 
 /// A row of `show servers state`.
 #[derive(Debug)]
-pub(crate) struct Server {
-    pub(crate) backend: String,
-    pub(crate) name: String,
+pub struct Server {
+    pub backend: String,
+    pub name: String,
     /// `IP:PORT`, as HAProxy says. Do not trust the public one.
-    pub(crate) address: String,
-    pub(crate) is_up: bool,
+    pub address: String,
+    pub is_up: bool,
     /// The bits of `srv_admin_state`.
-    pub(crate) admin_state: u32,
+    pub admin_state: u32,
     check_state: u32,
 }
 
 impl Server {
     /// Leaves out malformed rows.
-    pub(crate) fn parse_all(table: &str) -> Vec<Self> {
+    pub fn parse_all(table: &str) -> Vec<Self> {
         let titles = [
             "be_name",
             "srv_name",
@@ -56,41 +56,55 @@ impl Server {
     }
 
     /// Returns `BACKEND/NAME`.
-    pub(crate) fn path(&self) -> String {
+    pub fn path(&self) -> String {
         format!("{}/{}", self.backend, self.name)
     }
 
     /// Returns whether it has checks of its own, even if they are paused.
-    pub(crate) fn has_checks(&self) -> bool {
+    pub fn has_checks(&self) -> bool {
         self.check_state != 0
     }
 
     /// Returns whether checks run that would bring it back up.
-    pub(super) fn is_checked_now(&self) -> bool {
+    pub fn is_checked_now(&self) -> bool {
         self.check_state & CHECKED == CHECKED && self.admin_state & MAINTENANCE == 0
     }
 }
 
 /// A row of `show stat`, for a backend or for one of its servers.
 #[derive(Debug)]
-pub(crate) struct Statistics {
-    pub(crate) backend: String,
+pub struct Statistics {
+    pub backend: String,
+    /// The server's name, or `BACKEND`.
+    name: String,
     /// Such as `UP`, `DOWN 1/2`, `MAINT` or `no check`.
-    pub(super) status: String,
+    status: String,
 }
 
 impl Statistics {
-    pub(super) fn parse_all(table: &str) -> Vec<Self> {
-        let row = |[backend, status]: [&str; 2]| Self {
+    pub fn parse_all(table: &str) -> Vec<Self> {
+        let row = |[backend, name, status]: [&str; 3]| Self {
             backend: backend.to_owned(),
+            name: name.to_owned(),
             status: status.to_owned(),
         };
-        columns(table, ',', ["pxname", "status"]).into_iter().map(row).collect()
+        columns(table, ',', ["pxname", "svname", "status"]).into_iter().map(row).collect()
     }
 
-    pub(crate) fn is_down(&self) -> bool {
+    /// Returns whether a table of `show stat` says that a backend has a server.
+    pub fn is_backend_up(table: &str, backend: &str) -> bool {
+        let rows = Self::parse_all(table);
+        rows.iter().any(|row| row.backend == backend && row.name == "BACKEND" && row.status == "UP")
+    }
+
+    pub fn is_down(&self) -> bool {
         self.status.starts_with("DOWN") || self.status.starts_with("MAINT")
     }
+}
+
+/// Returns whether a load balancer with these statistics has a server for the requests of a route.
+pub fn serves(statistics: &str, route: &str) -> bool {
+    Statistics::is_backend_up(statistics, &format!("route_{route}"))
 }
 
 /// Returns the fields with these titles, of each row. A missing field is empty.
