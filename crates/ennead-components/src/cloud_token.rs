@@ -1,5 +1,6 @@
 //! Which nodes hold the token of Hetzner's API.
 
+use ennead_guard::config::Cloud;
 use ennead_model::{Node, NodeAction, Ref, RefKind, components};
 
 use crate::action::secret_file;
@@ -18,4 +19,10 @@ pub(crate) fn token_file(node: &Node, path: &str) -> NodeAction {
     } else {
         NodeAction::Absent { path: path.into() }
     }
+}
+
+/// Returns how a daemon reaches the cloud, with the token at this path.
+pub(crate) fn cloud_access(token_path: &str) -> Cloud {
+    let endpoint = Ref::new(RefKind::CloudEndpoint, "nodes").to_string();
+    Cloud { endpoint, token: token_path.into() }
 }

@@ -15,9 +15,10 @@ use crate::words::ServerId;
 pub const CONFIG_VERSION: u32 = 1;
 
 /// A guard's configuration, a TOML file without secrets: the cloud's token is in a separate file.
+/// A plan does not know the IDs of servers yet, so there `Id` is the text of a reference.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct Config {
+#[serde(deny_unknown_fields, bound(deserialize = "Id: Deserialize<'de>"))]
+pub struct Config<Id = ServerId> {
     pub format_version: u32,
     /// The node that the guard runs on.
     pub node: NodeName,
@@ -30,7 +31,7 @@ pub struct Config {
     /// This node's private address.
     pub address: Ipv4Addr,
     /// The nodes that may be fenced: the members of the PostgreSQL cluster.
-    pub databases: BTreeMap<NodeName, Database>,
+    pub databases: BTreeMap<NodeName, Database<Id>>,
     /// All nodes that run a guard, with their sites.
     #[serde(rename = "vantages")]
     pub observers: BTreeMap<NodeName, SiteName>,
@@ -45,7 +46,7 @@ pub struct Config {
     pub balancer_socket: Option<Utf8PathBuf>,
     /// Kubernetes workers that this guard watches; empty unless an API server runs on its node.
     #[serde(default)]
-    pub workers: BTreeMap<NodeName, Worker>,
+    pub workers: BTreeMap<NodeName, Worker<Id>>,
     /// Whether to make this node's kernel refuse connections to a dead node. False if other nodes
     /// share the kernel, as in tests.
     #[serde(default = "yes")]
@@ -72,9 +73,9 @@ fn yes() -> bool {
 /// A node of the PostgreSQL cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Database {
+pub struct Database<Id = ServerId> {
     /// Its server in the cloud.
-    pub server: ServerId,
+    pub server: Id,
     pub site: SiteName,
     /// Its private address.
     pub address: Ipv4Addr,
@@ -83,9 +84,9 @@ pub struct Database {
 /// A worker of Kubernetes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Worker {
+pub struct Worker<Id = ServerId> {
     /// Its server in the cloud.
-    pub server: ServerId,
+    pub server: Id,
     /// Its private address.
     pub address: Ipv4Addr,
 }

@@ -19,6 +19,7 @@ pub mod intent;
 pub mod may_fence;
 pub mod message;
 pub mod move_volumes;
+pub mod status;
 pub mod votes;
 pub mod words;
 

@@ -6,7 +6,7 @@ mod observe;
 mod plan;
 mod spec;
 
-pub use observe::{Fault, Status};
+pub use observe::Status;
 pub use plan::{VOLUMES_PATH, hold};
 pub use spec::Options;
 

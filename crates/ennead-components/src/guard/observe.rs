@@ -1,47 +1,29 @@
 //! Observes a guard.
 
-use std::fmt;
-
+use ennead_guard::status::{self, Fault, Faults, STATUS_PATH};
 use ennead_host::Host;
-use ennead_model::{NodeName, Role};
+use ennead_model::Role;
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
 use crate::component::ComponentError;
 use crate::status::{InstanceStatus, Metrics, parse};
 
-const STATUS_PATH: &str = "/run/ennead/guard.json";
-
-/// A part of the daemon's status file.
+/// What an operator needs of the daemon's status.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Status {
     pub leads: bool,
     /// Why it would not fence a dead primary. Only the leader reports that.
     pub held_back: Option<String>,
-    /// The faults that it has seen on any guard's node in the last five minutes.
-    pub half_dead: Vec<(NodeName, Fault)>,
-}
-
-/// What is wrong with a node that still answers. `Display` continues the node's name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Fault {
-    Network,
-    Disk,
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Network => "has lost packets while the other nodes reached each other",
-            Self::Disk => "has had a stalled disk",
-        })
-    }
+    #[serde(flatten)]
+    pub faults: Faults,
 }
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
-    parse(NAME, STATUS_PATH, &host.read(STATUS_PATH.into()).await?.unwrap_or_default())
+    let file = host.read(STATUS_PATH.into()).await?.unwrap_or_default();
+    let status::Status { leads, held_back, faults, .. } = parse(NAME, STATUS_PATH, &file)?;
+    Ok(Status { leads, held_back: Some(held_back), faults })
 }
 
 impl InstanceStatus for Status {
@@ -54,7 +36,7 @@ impl InstanceStatus for Status {
         let mut warnings: Vec<_> =
             why.map(|why| format!("the guard would not fence a dead primary: {why}")).collect();
         // All guards see the same, so only one speaks.
-        for (node, fault) in self.half_dead.iter().filter(|_| self.leads) {
+        for (node, fault) in self.faults.half_dead.iter().filter(|_| self.leads) {
             warnings.push(format!(
                 "in the last five minutes, {node} {fault}; if that goes on, run `ennead node replace {node}`"
             ));
@@ -63,7 +45,7 @@ impl InstanceStatus for Status {
     }
 
     fn metrics(&self, to: &mut Metrics) {
-        for (node, fault) in &self.half_dead {
+        for (node, fault) in &self.faults.half_dead {
             let name = match fault {
                 Fault::Network => "ennead_guard_bad_network",
                 Fault::Disk => "ennead_guard_stalled_disk",

@@ -1,18 +1,19 @@
 //! What a guard needs on a node.
 
 use std::cmp::Reverse;
-use std::net::Ipv4Addr;
+use std::collections::{BTreeMap, BTreeSet};
 
 use askama::Template;
+use ennead_guard::config::{CONFIG_VERSION, Config, Database, Etcd, Volumes, Worker};
 use ennead_host::Agent;
-use ennead_model::{Fleet, Node, NodeAction, OnChange, Ref, RefKind, Timing, components};
+use ennead_model::{Fleet, Node, NodeAction, NodeName, OnChange, Ref, RefKind, components};
 use serde_json::json;
 
 use super::NAME;
 use crate::action::{directory, file, passes, peers, udp, unit};
-use crate::cloud_token::{holds_token, token_file};
+use crate::cloud_token::{cloud_access, holds_token, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
-use crate::render::render;
+use crate::render::{render, to_toml};
 use crate::{Context, Declaration, Disruption, Priority, Usage, etcd, haproxy, postgres, volumes};
 
 const CONFIG_PATH: &str = "/etc/ennead/guard.toml";
@@ -36,43 +37,6 @@ const CLIENT: Purpose<'static> = Purpose {
     group: "root",
 };
 
-struct Database<'a> {
-    name: &'a str,
-    server: Ref,
-    site: &'a str,
-    address: Ipv4Addr,
-}
-
-struct Worker<'a> {
-    name: &'a str,
-    server: Ref,
-    address: Ipv4Addr,
-}
-
-#[derive(Template)]
-#[template(path = "guard/templates/guard.toml", escape = "none")]
-struct Config<'a> {
-    node: &'a str,
-    scope: &'a str,
-    echo_port: u16,
-    rest_port: u16,
-    address: Ipv4Addr,
-    leaders: Vec<&'a str>,
-    databases: Vec<Database<'a>>,
-    observers: Vec<&'a Node>,
-    balancers: Vec<&'a str>,
-    workers: Vec<Worker<'a>>,
-    socket: Option<&'a str>,
-    endpoints: Vec<String>,
-    candidates: Vec<String>,
-    ca: &'a str,
-    client: Purpose<'a>,
-    lease_s: u32,
-    cloud: Ref,
-    token: &'a str,
-    timing: &'a Timing,
-}
-
 #[derive(Template)]
 #[template(path = "guard/templates/ennead-guard.service", escape = "none")]
 struct Unit<'a> {
@@ -88,7 +52,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         certificates: vec![leaf(context, node, &CLIENT)],
         files: vec![
-            file(CONFIG_PATH, render(&config(context, node))),
+            file(CONFIG_PATH, to_toml(&config(context, node))),
             volumes_file(context.fleet, node),
             token_file(node, TOKEN_PATH),
             file(UNIT_PATH, render(&Unit { config: CONFIG_PATH })),
@@ -121,65 +85,70 @@ pub fn hold(seconds: u32) -> NodeAction {
     }
 }
 
-fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
+fn config(context: &Context<'_>, node: &Node) -> Config<String> {
     let (fleet, options) = (context.fleet, &context.options.guard);
-    let databases = fleet.running(components::POSTGRES).map(|database| Database {
-        name: database.name.as_str(),
-        server: Ref::new(RefKind::ServerId, &database.name),
-        site: database.site.as_str(),
-        address: database.address,
-    });
+    let mut databases = BTreeMap::new();
+    for member in fleet.running(components::POSTGRES) {
+        let (site, address) = (member.site.clone(), member.address);
+        databases
+            .insert(member.name.clone(), Database { server: server_id(member), site, address });
+    }
     let leaders = fleet.running(NAME).filter(|guard| holds_token(guard));
+    let has_balancer = node.components.contains(components::HAPROXY);
 
     Config {
-        node: node.name.as_str(),
-        scope: &fleet.platform,
+        format_version: CONFIG_VERSION,
+        node: node.name.clone(),
+        scope: fleet.platform.clone(),
         echo_port: options.echo_port,
         rest_port: postgres::REST_PORT,
         address: node.address,
-        leaders: leaders.map(|guard| guard.name.as_str()).collect(),
-        databases: databases.collect(),
-        observers: fleet.running(NAME).collect(),
-        balancers: fleet
-            .running(components::HAPROXY)
-            .map(|balancer| balancer.name.as_str())
-            .collect(),
-        workers: workers(context, node),
-        socket: node.components.contains(components::HAPROXY).then_some(haproxy::SOCKET),
-        endpoints: etcd::client_urls(context, node),
-        candidates: candidates(context, node),
-        ca: CA_PATH,
-        client: CLIENT,
-        lease_s: options.lease_s,
-        cloud: Ref::new(RefKind::CloudEndpoint, "nodes"),
-        token: TOKEN_PATH,
-        timing: &options.timing,
+        databases,
+        observers: fleet.running(NAME).map(|it| (it.name.clone(), it.site.clone())).collect(),
+        addresses: fleet.running(NAME).map(|it| (it.name.clone(), it.address)).collect(),
+        balancers: fleet.running(components::HAPROXY).map(|it| it.name.clone()).collect(),
+        balancer_socket: has_balancer.then(|| haproxy::SOCKET.into()),
+        workers: workers(fleet, node),
+        refuses: true,
+        leaders: leaders.map(|guard| guard.name.clone()).collect(),
+        etcd_candidates: candidates(context, node),
+        etcd: Etcd {
+            endpoints: etcd::client_urls(context, node),
+            ca: CA_PATH.into(),
+            cert: CLIENT.cert_path(),
+            key: CLIENT.key_path(),
+            lease_s: options.lease_s,
+        },
+        cloud: cloud_access(TOKEN_PATH),
+        timing: options.timing.clone(),
     }
 }
 
+fn server_id(node: &Node) -> String {
+    Ref::new(RefKind::ServerId, &node.name).to_string()
+}
+
 fn volumes_file(fleet: &Fleet, node: &Node) -> NodeAction {
-    let watchers: Vec<&str> = volumes::watchers(fleet).map(|it| it.name.as_str()).collect();
+    let watchers: BTreeSet<NodeName> = volumes::watchers(fleet).map(|it| it.name.clone()).collect();
     let groups = fleet.volume_groups();
-    if groups.is_empty() || !watchers.contains(&node.name.as_str()) {
+    if groups.is_empty() || !watchers.contains(&node.name) {
         return NodeAction::Absent { path: VOLUMES_PATH.into() };
     }
 
-    let watched = json!({ "port": volumes::PORT, "watchers": watchers, "groups": groups });
+    let watched = json!(Volumes { port: volumes::PORT, watchers, groups });
     file(VOLUMES_PATH, format!("{watched:#}\n"))
 }
 
 /// Returns the workers of Kubernetes, if this node has an API server to notify about them.
-fn workers<'a>(context: &'a Context<'_>, node: &Node) -> Vec<Worker<'a>> {
-    if !node.components.contains(components::KUBERNETES) {
-        return Vec::new();
+fn workers(fleet: &Fleet, node: &Node) -> BTreeMap<NodeName, Worker<String>> {
+    let mut workers = BTreeMap::new();
+    if node.components.contains(components::KUBERNETES) {
+        for worker in fleet.running(components::KUBELET) {
+            let watched = Worker { server: server_id(worker), address: worker.address };
+            workers.insert(worker.name.clone(), watched);
+        }
     }
-
-    let worker = |worker: &'a Node| Worker {
-        name: worker.name.as_str(),
-        server: Ref::new(RefKind::ServerId, &worker.name),
-        address: worker.address,
-    };
-    context.fleet.running(components::KUBELET).map(worker).collect()
+    workers
 }
 
 /// Returns the client URLs of the voters that should lead etcd if this node has the primary. Voters
@@ -199,6 +168,3 @@ fn candidates(context: &Context<'_>, node: &Node) -> Vec<String> {
     });
     candidates.into_iter().map(|voter| etcd::DATABASE.client_url(voter)).collect()
 }
-
-#[cfg(test)]
-mod tests;

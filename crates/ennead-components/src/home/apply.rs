@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ennead_guard::status::{Faults, STATUS_PATH};
 use ennead_host::{Agent, Command, Host, clock};
 use serde::{Deserialize, Serialize};
 
@@ -15,9 +16,6 @@ pub const HOLDER_PATH: &str = "/run/ennead-change";
 /// The file with the Unix time before which no primary returns to this node. It is locked during a
 /// return.
 pub const STAY_PATH: &str = "/var/lib/ennead-stay";
-const GUARD_STATUS_PATH: &str = "/run/ennead/guard.json";
-/// An older status was left behind by a guard that no longer runs.
-const GUARD_STATUS_MAX_S: i64 = 60;
 const TAKE_OVER_MAX: Duration = Duration::from_mins(2);
 
 /// Runs its last arguments, unless a drill or another change is in progress.
@@ -40,12 +38,8 @@ pub fn stay(time: Duration) -> Command {
 /// Returns whether this node's guard finds a bad network. Any node's counts, because the primary
 /// may go to another one than this, and a switchover needs the replicas.
 async fn is_any_network_bad(host: &dyn Host) -> Result<bool, ComponentError> {
-    let bytes = host.read(GUARD_STATUS_PATH.into()).await?.unwrap_or_default();
-    let status: serde_json::Value = serde_json::from_slice(&bytes).unwrap_or_default();
-
-    let written = status["at"].as_str().and_then(|text| text.parse().ok());
-    let age_s = written.map(|at| clock::now().duration_since(at).as_secs());
-    Ok(age_s.is_some_and(|it| it <= GUARD_STATUS_MAX_S) && status["bad_network"][0].is_string())
+    let file = host.read(STATUS_PATH.into()).await?.unwrap_or_default();
+    Ok(!Faults::in_file(&file, clock::now()).bad_network.is_empty())
 }
 
 /// Arguments of the actions `return-home` and `take-over`.

@@ -3,6 +3,8 @@
 mod action;
 mod apply;
 mod check;
+pub mod config;
+mod entry;
 mod observe;
 mod plan;
 mod pods;

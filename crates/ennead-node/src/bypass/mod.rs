@@ -55,7 +55,7 @@ async fn check_workers(world: &dyn World, settings: &Settings, sender: &watch::S
 
     for round in (0..ping::PER_SECOND).cycle() {
         if round == 0 {
-            bad = crate::guard::bad_networks(world);
+            bad = crate::guard::faults(world).bad_network;
         }
 
         sender.send_if_modified(|states| {

@@ -21,7 +21,6 @@ mod acme;
 mod certificate;
 mod challenge;
 mod cloud;
-mod config;
 mod dns_failover;
 mod floating_ip_sites;
 mod floating_ips;
@@ -44,7 +43,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use camino::Utf8Path;
-use ennead_components::keepalived::NAMES_PATH;
+use ennead_components::keepalived::{NAMES_PATH, config};
 use ennead_host::clock::pause_for;
 use ennead_host::{HostError, files};
 use thiserror::Error;

@@ -22,7 +22,7 @@ use super::health::{HEARD_FOR, Health, HealthTracker, Report, count};
 use super::probe::{ANSWER_MAX, probe, publish};
 use super::status::Board;
 use crate::etcd::{Etcd, Keys, Part, Txn};
-use crate::guard::bad_networks;
+use crate::guard::faults;
 use crate::haproxy::Haproxy;
 use crate::world::World;
 
@@ -228,7 +228,7 @@ impl<'a> Watch<'a> {
         if self.world.exists(OUT_OF_USE.into()) {
             return Health::Unknown;
         }
-        let is_bad = bad_networks(self.world).contains(&self.config.node)
+        let is_bad = faults(self.world).bad_network.contains(&self.config.node)
             || !is_in_network(self.world, self.config);
         let otherwise = if is_bad { Health::Impaired } else { Health::Good };
         let state = self.state();

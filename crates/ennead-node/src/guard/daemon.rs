@@ -6,13 +6,14 @@ use std::sync::Arc;
 use ennead_guard::detect::Reach;
 use ennead_guard::disk_stall::Wal;
 use ennead_guard::message::Command;
+use ennead_guard::status::{Faults, Status};
 use ennead_guard::votes::Vote;
 use ennead_guard::{Event, Evidence, Guard, Request};
 use ennead_model::NodeName;
 
 use super::cluster::Reading;
 use super::election::{Election, Upkeep};
-use super::status::{Recent, Status};
+use super::status::Recent;
 use super::store::Voting;
 use super::switchover::LASTING_MS;
 use super::tasks::{TaskEvent, Tasks};
@@ -130,15 +131,13 @@ impl Daemon {
         let (now_ms, heartbeats) = (self.tasks.now_ms(), self.tasks.heartbeats());
         let (networks, disks) =
             (heartbeats.bad_networks(LASTING_MS), heartbeats.stalled_disks(now_ms));
-        let view = self.guard.view(now_ms);
-        let status = Status::new(self.tasks.world.now(), &self.tasks.config.node, view);
-        Status {
-            problem: self.problem.clone(),
-            evidence: self.evidence.clone(),
+        let faults = Faults {
             bad_network: heartbeats.bad_networks(0),
             half_dead: self.recent.update(&self.tasks.world, now_ms, networks, disks),
-            ..status
-        }
+        };
+        let view = self.guard.view(now_ms);
+        let status = Status::new(self.tasks.world.now(), &self.tasks.config.node, view, faults);
+        Status { problem: self.problem.clone(), evidence: self.evidence.clone(), ..status }
     }
 
     /// Returns the guard's own lease, to revoke it at the end.

@@ -60,10 +60,10 @@ pub(crate) mod testing;
 mod tests;
 mod volumes;
 
+pub use ennead_guard::status::{STATUS_PATH, Status};
 pub use load::{GuardError, load};
 pub use run::{hold, reset_fence_count, run};
-pub(crate) use status::bad_networks;
-pub use status::{STATUS_FILE, read as read_status};
+pub(crate) use status::faults;
 #[cfg(test)]
 pub(crate) use {
     echo::{Port, Receive},

@@ -47,7 +47,7 @@ const STATUS_EVERY: Duration = Duration::from_secs(1);
 const REVOKE_MAX: Duration = Duration::from_secs(1);
 
 /// Runs the guard until `stop` completes. Then it revokes the guard's lease, which ends its
-/// leadership. `status` is the path of its status file; see [`super::STATUS_FILE`].
+/// leadership. `status` is the path of its status file; see [`super::STATUS_PATH`].
 ///
 /// # Errors
 /// [`GuardError`] if it cannot start, or if one of its loops panics. Problems with etcd, the cloud

@@ -35,7 +35,7 @@ use ennead_host::clock::{Stopwatch, pause_for};
 use tokio::task::JoinSet;
 
 use crate::etcd::Etcd;
-use crate::guard::{self, STATUS_FILE, Surroundings};
+use crate::guard::{self, STATUS_PATH, Surroundings};
 use crate::{bypass, entry};
 use layout::{Layout, NodeId};
 use network::Fault;
@@ -157,7 +157,7 @@ async fn run_guard(world: NodeWorld, config: GuardConfig) {
             probes: Box::new(world.clone()),
         };
         let stop = std::future::pending();
-        let ended = guard::run_in(surroundings, config.clone(), STATUS_FILE.into(), stop).await;
+        let ended = guard::run_in(surroundings, config.clone(), STATUS_PATH.into(), stop).await;
         world.note(&format!("its guard has ended: {ended:?}"));
         pause_for(Duration::from_secs(1)).await;
     }

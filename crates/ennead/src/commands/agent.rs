@@ -10,8 +10,8 @@ use ennead_deploy::deploy_keys::gateway::{self, Answer};
 use ennead_deploy::migration::watcher::run as watch;
 use ennead_deploy::{on_node, survey};
 use ennead_host::clock::now;
-use ennead_host::{LocalHost, terminal};
-use ennead_node::guard::{self, GuardError, STATUS_FILE};
+use ennead_host::{LocalHost, files, terminal};
+use ennead_node::guard::{self, GuardError, STATUS_PATH};
 use ennead_node::{
     asset_cache, availability, bypass, commands, disks, drill_client, entry, partial_restore,
     pools, volumes,
@@ -274,7 +274,7 @@ async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {
         }
     };
 
-    guard::run(config, STATUS_FILE.into(), stop).await.or_exit(Exit::Internal)
+    guard::run(config, STATUS_PATH.into(), stop).await.or_exit(Exit::Internal)
 }
 
 fn entry_status() -> Result<(), CommandError> {
@@ -284,11 +284,10 @@ fn entry_status() -> Result<(), CommandError> {
 }
 
 fn guard_status() -> Result<(), CommandError> {
-    let (text, is_fresh) =
-        guard::read_status(Utf8Path::new(STATUS_FILE), now()).or_exit(Exit::Internal)?;
+    let text = files::read_text(STATUS_PATH.into()).or_exit(Exit::Internal)?.unwrap_or_default();
     ui::line(text.trim());
 
-    if is_fresh {
+    if guard::Status::if_fresh(text.as_bytes(), now()).is_some() {
         return Ok(());
     }
     let why = "the guard hangs or is dead; see `journalctl -u ennead-guard`";

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use camino::Utf8PathBuf;
 use ennead_guard::config::{Config, Database};
+use ennead_guard::status;
 use ennead_guard::timing::Timing;
 use ennead_guard::{LeaseId, ServerId};
 use ennead_hcloud::types::CreateServer;
@@ -22,7 +23,6 @@ use tokio::task::JoinHandle;
 
 use super::super::echo;
 use super::super::run::run;
-use super::super::status;
 use super::super::store::Store;
 use super::super::testing::{self, Balancer, closed_port};
 use super::server::{PATIENCE, Server, all, put};

@@ -1,4 +1,4 @@
-//! The configuration of `ennead node entry`, which the component `keepalived` writes.
+//! The configuration of `ennead node entry`.
 
 use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddrV4};
@@ -7,106 +7,107 @@ use camino::Utf8PathBuf;
 use ennead_guard::config::Cloud;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_model::NodeName;
-use serde::Deserialize;
+use serde::{Deserialize, Serialize};
 
 /// Version of the configuration's format.
-pub(super) const VERSION: u32 = 1;
+pub const VERSION: u32 = 1;
 
-/// The configuration. It contains no secrets.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Config {
-    pub(super) format_version: u32,
-    pub(super) node: NodeName,
+/// The configuration. It contains no secrets. A plan does not know the cloud's IDs and public
+/// addresses yet, so there `Id` and `Ip` are the texts of references.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields, bound(deserialize = "Id: Deserialize<'de>, Ip: Deserialize<'de>"))]
+pub struct Config<Id = u64, Ip = Ipv4Addr> {
+    pub format_version: u32,
+    pub node: NodeName,
     /// The cloud's id of its server.
-    pub(super) server: u64,
+    pub server: Id,
     /// The public network interface.
-    pub(super) interface: String,
+    pub interface: String,
     /// The address that Keepalived's master has; `None` if no other load balancer can hold the
     /// floating IPs.
-    pub(super) master_address: Option<Ipv4Addr>,
+    pub master_address: Option<Ipv4Addr>,
     /// URLs of the load balancers that move floating IPs to this node; empty if this node has the
     /// cloud's token itself.
     #[serde(default)]
-    pub(super) proxies: Vec<String>,
+    pub proxies: Vec<String>,
     /// Where this node accepts such requests from others; `None` if this node has no token, or if
     /// all load balancers have one.
-    pub(super) listen: Option<SocketAddrV4>,
+    pub listen: Option<SocketAddrV4>,
     /// The load balancers that may send such requests.
     #[serde(default)]
-    pub(super) clients: BTreeMap<NodeName, Client>,
-    pub(super) cloud: Cloud,
-    pub(crate) etcd: EtcdConfig,
+    pub clients: BTreeMap<NodeName, Client<Id>>,
+    pub cloud: Cloud,
+    pub etcd: EtcdConfig,
     /// The site's floating IPs.
     #[serde(default)]
-    pub(super) addresses: Vec<Address>,
+    pub addresses: Vec<Address<Id, Ip>>,
     /// Whether load balancers of other sites take them if this site cannot serve.
     #[serde(default)]
-    pub(super) has_standbys: bool,
+    pub has_standbys: bool,
     /// The floating IPs of other sites for which this node does the same.
     #[serde(default)]
-    pub(super) standby_for: Vec<Address>,
+    pub standby_for: Vec<Address<Id, Ip>>,
     /// The site's other load balancers.
     #[serde(default)]
-    pub(super) peers: Vec<Peer>,
+    pub peers: Vec<Peer<Id, Ip>>,
     /// DNS records that point to the entry's sites.
     #[serde(default)]
-    pub(super) records: Vec<Record>,
+    pub records: Vec<Record<Ip>>,
     /// `None` if users get a certificate from the platform's own CA.
-    pub(super) acme: Option<Acme>,
+    pub acme: Option<Acme>,
 }
 
 /// A load balancer without the cloud's token.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Client {
+pub struct Client<Id = u64> {
     /// The cloud's id of its server.
-    pub(super) server: u64,
+    pub server: Id,
     /// The floating IPs that it may hold, by their ids in the cloud.
-    pub(super) addresses: Vec<u64>,
+    pub addresses: Vec<Id>,
 }
 
 /// A DNS record.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Record {
+pub struct Record<Ip = Ipv4Addr> {
     /// Its fully qualified name.
-    pub(super) name: String,
+    pub name: String,
     /// The entry's floating IPs in all sites.
-    pub(super) addresses: Vec<Ipv4Addr>,
+    pub addresses: Vec<Ip>,
     /// The only one that the record has while it works.
-    pub(super) preferred: Option<Ipv4Addr>,
+    pub preferred: Option<Ip>,
 }
 
 /// Settings for ordering and installing certificates.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Acme {
+pub struct Acme {
     /// URL of the CA's ACME directory.
-    pub(super) directory: String,
+    pub directory: String,
     /// Contact address for the CA.
-    pub(super) contact: String,
+    pub contact: String,
     /// The names that users connect to. They come from a file of their own.
     #[serde(skip)]
-    pub(super) names: Vec<String>,
+    pub names: Vec<String>,
     /// The directory from which HAProxy reads certificates.
     #[serde(rename = "folder")]
-    pub(super) dir: Utf8PathBuf,
+    pub dir: Utf8PathBuf,
     /// HAProxy's runtime socket.
-    pub(super) socket: Utf8PathBuf,
+    pub socket: Utf8PathBuf,
     /// Only tests change these.
-    #[serde(default)]
-    pub(super) pace: Pace,
+    #[serde(default, skip_serializing)]
+    pub pace: Pace,
 }
 
 /// How often certificates are looked after, in seconds.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Pace {
+pub struct Pace {
     /// Interval between checks for new certificates.
-    pub(super) check_s: u64,
+    pub check_s: u64,
     /// Pause after a failure before the certificate was requested from the CA.
-    pub(super) retry_s: u64,
+    pub retry_s: u64,
 }
 
 impl Default for Pace {
@@ -116,20 +117,20 @@ impl Default for Pace {
 }
 
 /// A floating IP.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Address {
-    pub(super) ip: Ipv4Addr,
+pub struct Address<Id = u64, Ip = Ipv4Addr> {
+    pub ip: Ip,
     /// The cloud's id.
-    pub(super) id: u64,
+    pub id: Id,
 }
 
 /// Another load balancer that can hold the same floating IPs.
-#[derive(Debug, Clone, Deserialize)]
+#[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(super) struct Peer {
+pub struct Peer<Id = u64, Ip = Ipv4Addr> {
     /// The cloud's id of its server.
-    pub(super) server: u64,
-    pub(super) private: Ipv4Addr,
-    pub(super) public: Ipv4Addr,
+    pub server: Id,
+    pub private: Ipv4Addr,
+    pub public: Ip,
 }
