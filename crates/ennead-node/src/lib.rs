@@ -59,10 +59,10 @@ mod problem;
 mod reach;
 #[cfg(target_os = "linux")]
 mod record;
-#[cfg(all(test, target_os = "linux"))]
-mod simulation;
 #[cfg(target_os = "linux")]
 pub mod state;
+#[cfg(all(test, target_os = "linux"))]
+mod tests;
 #[cfg(target_os = "linux")]
 pub mod tunnel;
 #[cfg(target_os = "linux")]

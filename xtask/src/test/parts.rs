@@ -22,7 +22,7 @@ const SUITE_MINUTES: u64 = 60;
 /// The tests that belong to other parts, by words in their names.
 const IN_IMAGE: [&str; 2] = ["lab::image::", "lab::visitors::"];
 const PLANS: &str = "run_script::";
-const FAULTS: &str = "simulation::tests::matrix::";
+const FAULTS: &str = "simulation::cases::matrix::";
 
 /// Cargo runs one test binary at a time, and many tests wait. So [`RUST`] runs the tests with these
 /// words in their names beside the others.

@@ -1,5 +1,5 @@
 //! What the loops of `entry`, `bypass` and the guard see of their node, and do to it. They get all
-//! of it through [`World`], so that the same code runs on a node and in `crate::simulation`.
+//! of it through [`World`], so that the same code runs on a node and in `crate::tests`.
 //!
 //! The methods set no time limit unless they say so: the loops do.
 

@@ -1,4 +1,4 @@
-//! The rules of one load balancer. `crate::simulation` tests several together.
+//! The rules of one load balancer. `crate::tests` tests several together.
 
 use super::Health::{Alone, Good, Impaired, Isolated, Offline};
 use super::*;

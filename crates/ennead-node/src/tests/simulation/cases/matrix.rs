@@ -216,8 +216,8 @@ fn every_preset_meets_every_fault() {
 
 #[test]
 fn the_documentation_names_each_limit() {
-    let limits = include_str!("../../../../../docs/reference/limits.md");
-    let bugs = include_str!("../../../../../docs/reference/known-issues.md");
+    let limits = include_str!("../../../../../../docs/reference/limits.md");
+    let bugs = include_str!("../../../../../../docs/reference/known-issues.md");
     for (_, words) in LIMITS {
         assert!(limits.contains(words) || bugs.contains(words), "no page says {words:?}");
     }

@@ -7,12 +7,13 @@
 //! node.rs        the world as one node's daemons see it
 //! etcd.rs, patroni.rs, haproxy.rs, keepalived.rs, cloud.rs    models of the other programs
 //! visitors.rs    browsers, each of whose requests writes to the database
-//! tests/         single stories, and every fault on every preset
+//! cases/         single stories, and every fault on every preset
 //! ```
 //! The same seed gives the same run. `docs/reference/simulation.md` says where the models are
 //! kinder than the real programs.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "only tests use this")]
 
+mod cases;
 mod cloud;
 mod etcd;
 mod haproxy;
@@ -22,7 +23,6 @@ mod network;
 mod node;
 mod patroni;
 mod state;
-mod tests;
 mod visitors;
 
 use std::sync::atomic::AtomicBool;

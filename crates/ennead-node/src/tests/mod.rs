@@ -1,0 +1,3 @@
+//! The tests of several daemons together, and the models that only they use.
+
+mod simulation;
