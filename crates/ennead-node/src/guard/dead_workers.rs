@@ -114,29 +114,39 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
 
 /// Sets or removes the taint. Returns false if the caller must retry.
 async fn taint(world: &dyn World, worker: &NodeName, is_off: bool) -> bool {
-    let taint =
-        if is_off { format!("{TAINT}=nodeshutdown:NoExecute") } else { format!("{TAINT}-") };
-    let mut command = kubectl().args(["taint", "nodes", worker.as_str(), &taint, "--overwrite"]);
-    if !is_off {
-        // Nothing waits for the removal, so it runs with low priority.
-        command = Command::new("nice").args(["-n", "20"]).arg(command.program).args(command.args);
+    let updated =
+        if is_off { add_taint(world, worker).await } else { remove_taint(world, worker).await };
+    if let Err(error) = &updated {
+        tracing::warn!(%worker, is_off, %error, "could not update the taint of the worker");
+    }
+    updated.is_ok()
+}
+
+async fn add_taint(world: &dyn World, worker: &NodeName) -> Result<(), HostError> {
+    let taint = format!("{TAINT}=nodeshutdown:NoExecute");
+    let add = kubectl().args(["taint", "nodes", worker.as_str(), &taint, "--overwrite"]);
+    world.run(&add.deadline(COMMAND_MAX)).await?;
+    tracing::info!(%worker, is_off = true, "updated the taint of the worker");
+    Ok(())
+}
+
+async fn remove_taint(world: &dyn World, worker: &NodeName) -> Result<(), HostError> {
+    // Nothing waits for the removal, so it runs with low priority.
+    let slowly = || {
+        Command::new("nice").args(["-n", "20"]).args(kubectl().into_argv()).deadline(COMMAND_MAX)
+    };
+
+    // A worker that has not joined yet has no taint either.
+    let list = slowly().args(["get", "nodes", worker.as_str(), "--ignore-not-found"]);
+    let keys = world.run(&list.arg("--output=jsonpath={.spec.taints[*].key}")).await?;
+    if !keys.stdout_text().split_whitespace().any(|key| key == TAINT) {
+        return Ok(());
     }
 
-    match world.run(&command.deadline(COMMAND_MAX)).await {
-        Ok(_) => {
-            tracing::info!(%worker, is_off, "updated the taint of the worker");
-            if !is_off {
-                spread_soon(world).await;
-            }
-            true
-        }
-        // The taint was not set.
-        Err(HostError::Status { stderr, .. }) if !is_off && stderr.contains("not found") => true,
-        Err(error) => {
-            tracing::warn!(%worker, is_off, %error, "kubectl taint");
-            false
-        }
-    }
+    world.run(&slowly().args(["taint", "nodes", worker.as_str(), &format!("{TAINT}-")])).await?;
+    tracing::info!(%worker, is_off = false, "updated the taint of the worker");
+    spread_soon(world).await;
+    Ok(())
 }
 
 /// Spreads replicas once a worker that is back has had time to become ready. Until then, all
