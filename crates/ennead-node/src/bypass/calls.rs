@@ -7,10 +7,8 @@
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
-use ennead_components::kubernetes::client::{ApiError, Client};
-use ennead_components::kubernetes::objects::{Kind, List, Objects};
-use ennead_host::{Command, files};
-use reqwest::Method;
+use ennead_components::kubernetes::client::ApiError;
+use ennead_host::Command;
 use tokio::sync::watch::{self, Receiver, Sender};
 
 use super::rules::{self, Services};
@@ -19,7 +17,6 @@ use crate::world::World;
 
 /// Where containerd keeps the pods' network namespaces.
 const NAMESPACES: &str = "/run/netns";
-const ANSWER_MAX: Duration = Duration::from_secs(6);
 /// Shorter than the time for which a stopping replica still serves.
 const OFTEN: Duration = Duration::from_secs(1);
 const SELDOM: Duration = Duration::from_secs(10);
@@ -30,14 +27,20 @@ const FILTERS_MAX: usize = 100;
 pub(super) async fn steer(world: &dyn World, login: &[Utf8PathBuf; 2], states: Receiver<States>) {
     // Two loops, so that no call hangs while Kubernetes does.
     let (sender, services) = watch::channel(Services::new());
-    tokio::join!(follow(login, states.clone(), &sender), enforce(world, states, services));
+    tokio::join!(follow(world, login, states.clone(), &sender), enforce(world, states, services));
 }
 
 /// Reads the services while a worker is not healthy.
-async fn follow(login: &[Utf8PathBuf; 2], mut changes: Receiver<States>, to: &Sender<Services>) {
+async fn follow(
+    world: &dyn World,
+    login: &[Utf8PathBuf; 2],
+    mut changes: Receiver<States>,
+    to: &Sender<Services>,
+) {
     loop {
         let states = changes.borrow_and_update().clone();
-        let read = if are_healthy(&states) { Ok(Services::new()) } else { list(login).await };
+        let read =
+            if are_healthy(&states) { Ok(Services::new()) } else { list(world, login).await };
         let is_idle = read.as_ref().is_ok_and(|it| rules::detours(it, &states).is_empty());
 
         match read {
@@ -48,17 +51,9 @@ async fn follow(login: &[Utf8PathBuf; 2], mut changes: Receiver<States>, to: &Se
     }
 }
 
-async fn list(login: &[Utf8PathBuf; 2]) -> Result<Services, ApiError> {
-    let client = Client::of_worker(login, ANSWER_MAX)?;
-
-    // With this version, the API server answers from its memory.
-    let query = [("resourceVersion", "0")];
-    let get = |path: &'static str| client.send::<List>(Method::GET, path, &query, None);
-    let (services, slices) =
-        tokio::try_join!(get("/api/v1/services"), get("/apis/discovery.k8s.io/v1/endpointslices"))?;
-    let services = Objects::of_kind(Kind::Service, &services.items).services;
-    let slices = Objects::of_kind(Kind::EndpointSlice, &slices.items).endpoint_slices;
-    Ok(rules::services(&services, &slices))
+async fn list(world: &dyn World, login: &[Utf8PathBuf; 2]) -> Result<Services, ApiError> {
+    let listed = world.list_services(login).await?;
+    Ok(rules::services(&listed.services, &listed.endpoint_slices))
 }
 
 async fn enforce(
@@ -99,7 +94,7 @@ async fn close(world: &dyn World, states: &States, detours: &Services) -> Option
     let filters: Vec<_> =
         tracked.lines().filter_map(|it| rules::hanging(it, states, detours)).collect();
     for chunk in filters.chunks(FILTERS_MAX) {
-        let names = files::list(NAMESPACES.into()).inspect_err(|error| tracing::warn!(%error));
+        let names = world.list(NAMESPACES.into()).inspect_err(|error| tracing::warn!(%error));
         for name in names.ok()? {
             let enter = Command::new("nsenter").arg(format!("--net={NAMESPACES}/{name}"));
             // The pod may have just ended.

@@ -11,7 +11,9 @@ use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
 use async_trait::async_trait;
-use camino::Utf8Path;
+use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::kubernetes::client::ApiError;
+use ennead_components::kubernetes::objects::Objects;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{Command, HostError, Output};
@@ -38,6 +40,9 @@ pub(crate) trait Machine {
     fn read(&self, path: &Utf8Path) -> Option<String>;
 
     fn exists(&self, path: &Utf8Path) -> bool;
+
+    /// Returns the names in a directory.
+    fn list(&self, directory: &Utf8Path) -> Result<Vec<String>, HostError>;
 
     fn write(&self, path: &Utf8Path, text: String) -> Result<(), HostError>;
 
@@ -73,6 +78,10 @@ pub(crate) trait Network {
     async fn resolve(&self, name: &str) -> io::Result<Vec<IpAddr>>;
 
     fn ping(&self, own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Ping>;
+
+    /// Returns the services of Kubernetes and their endpoints, within six seconds. `login` is a
+    /// worker's certificate and its key.
+    async fn list_services(&self, login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError>;
 
     /// Reads the cloud's token, or says why it cannot be used and what to do.
     async fn cloud_token(&self, path: &Utf8Path) -> Result<SecretString, String>;

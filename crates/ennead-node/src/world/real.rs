@@ -5,7 +5,10 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use camino::Utf8Path;
+use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::kubernetes;
+use ennead_components::kubernetes::client::ApiError;
+use ennead_components::kubernetes::objects::{Kind, List, Objects};
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{Command, Host as _, HostError, LocalHost, Output, clock, files};
@@ -30,6 +33,7 @@ const OTHERS: u32 = 0o007;
 const PROXY_MAX: Duration = Duration::from_secs(30);
 /// How long a dead one delays the request to the next.
 const PROXY_CONNECT_MAX: Duration = Duration::from_secs(1);
+const KUBERNETES_MAX: Duration = Duration::from_secs(6);
 
 #[derive(Debug)]
 pub(crate) struct RealWorld;
@@ -52,6 +56,10 @@ impl Machine for RealWorld {
 
     fn exists(&self, path: &Utf8Path) -> bool {
         path.exists()
+    }
+
+    fn list(&self, directory: &Utf8Path) -> Result<Vec<String>, HostError> {
+        files::list(directory)
     }
 
     fn write(&self, path: &Utf8Path, text: String) -> Result<(), HostError> {
@@ -120,6 +128,21 @@ impl Network for RealWorld {
     fn ping(&self, own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Ping> {
         let socket = icmp::open(own, other)?;
         Ok(Box::new(move || icmp::exchange(&socket)))
+    }
+
+    async fn list_services(&self, login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError> {
+        let client = kubernetes::client::Client::of_worker(login, KUBERNETES_MAX)?;
+
+        // With this version, the API server answers from its memory.
+        let query = [("resourceVersion", "0")];
+        let get =
+            |path: &'static str| client.send::<List>(reqwest::Method::GET, path, &query, None);
+        let (services, slices) = tokio::try_join!(
+            get("/api/v1/services"),
+            get("/apis/discovery.k8s.io/v1/endpointslices")
+        )?;
+        let endpoint_slices = Objects::of_kind(Kind::EndpointSlice, &slices.items).endpoint_slices;
+        Ok(Objects { endpoint_slices, ..Objects::of_kind(Kind::Service, &services.items) })
     }
 
     async fn cloud_token(&self, path: &Utf8Path) -> Result<SecretString, String> {

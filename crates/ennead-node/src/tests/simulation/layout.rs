@@ -40,8 +40,9 @@ pub(super) struct DeclaredNode {
     pub(super) files: BTreeMap<String, String>,
     pub(super) guard: Option<GuardConfig>,
     pub(super) entry: Option<entry::Config>,
-    /// That of a load balancer. Calls between pods are not simulated.
-    pub(super) bypass: Option<Arc<Settings>>,
+    /// The settings of `bypass` on a load balancer, and on a worker.
+    pub(super) requests: Option<Arc<Settings>>,
+    pub(super) calls: Option<Arc<Settings>>,
 }
 
 #[derive(Clone)]
@@ -83,7 +84,8 @@ impl Layout {
                 public: public_address(id),
                 guard: files.get("/etc/ennead/guard.toml").map(|it| toml::from_str(it).unwrap()),
                 entry: files.get("/etc/ennead/entry.toml").map(|it| toml::from_str(it).unwrap()),
-                bypass: files.get("/etc/haproxy/bypass.json").map(parse_json),
+                requests: files.get("/etc/haproxy/bypass.json").map(parse_json),
+                calls: files.get("/etc/kubelet/bypass.json").map(parse_json),
                 files,
             });
 
@@ -118,6 +120,13 @@ impl Layout {
     pub(super) fn running(&self, component: &ComponentName) -> Vec<NodeId> {
         let all = 0..self.nodes.len();
         all.filter(|node| self.nodes[*node].node.components.contains(component)).collect()
+    }
+
+    /// Returns the address of a pod on a worker; `None` if no other worker could call it.
+    pub(super) fn pod_on(&self, node: NodeId) -> Option<Ipv4Addr> {
+        let mut known = self.nodes.iter().flat_map(|it| &it.calls).flat_map(|it| &it.workers);
+        let pods = known.find(|worker| worker.name == self.nodes[node].node.name)?.pods?;
+        Some(Ipv4Addr::from_bits(pods.address.to_bits() + 2))
     }
 
     pub(super) fn in_site(&self, site: usize) -> Vec<NodeId> {

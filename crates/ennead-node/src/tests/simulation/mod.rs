@@ -5,8 +5,8 @@
 //! layout.rs      the nodes, their addresses and their files
 //! network.rs     faults, and which packets arrive
 //! node.rs        the world as one node's daemons see it
-//! etcd.rs, patroni.rs, haproxy.rs, keepalived.rs, cloud.rs    models of the other programs
-//! visitors.rs    browsers, each of whose requests writes to the database
+//! etcd.rs, patroni.rs, haproxy.rs, keepalived.rs, kubernetes.rs, cloud.rs    the other programs
+//! visitors.rs    browsers, whose requests call a service and write to the database
 //! cases/         single stories, and every fault on every preset
 //! ```
 //! The same seed gives the same run. `docs/reference/simulation.md` says where the models are
@@ -18,6 +18,7 @@ mod cloud;
 mod etcd;
 mod haproxy;
 mod keepalived;
+mod kubernetes;
 mod layout;
 mod network;
 mod node;
@@ -129,8 +130,8 @@ impl Simulation {
             if let Some(config) = &declared.entry {
                 daemons.spawn(run_entry(world.clone(), config.clone()));
             }
-            if let Some(settings) = &declared.bypass {
-                daemons.spawn(run_bypass(world, Arc::clone(settings)));
+            for settings in [&declared.requests, &declared.calls].into_iter().flatten() {
+                daemons.spawn(run_bypass(world.clone(), Arc::clone(settings)));
             }
         }
     }

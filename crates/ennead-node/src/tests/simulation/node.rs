@@ -6,7 +6,10 @@ use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use async_trait::async_trait;
-use camino::Utf8Path;
+use camino::{Utf8Path, Utf8PathBuf};
+use ennead_components::bypass;
+use ennead_components::kubernetes::client::ApiError;
+use ennead_components::kubernetes::objects::Objects;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::clock::{pause_for, timeout};
@@ -108,6 +111,8 @@ impl Machine for NodeWorld {
             if command.args[1] == "replace" {
                 memory.addresses.push(address);
             }
+        } else if input.contains(bypass::TABLE) {
+            state.load_detours(self.node, input);
         } else if let Some((_, rest)) = input.split_once("timeout 5s; elements = { ") {
             let addresses = rest.split_once(" }").unwrap().0.split(", ");
             let was_open = memory.closed.1 <= now;
@@ -128,6 +133,10 @@ impl Machine for NodeWorld {
     fn exists(&self, path: &Utf8Path) -> bool {
         let is_public_socket = path == ennead_components::haproxy::PUBLIC_SOCKET;
         is_public_socket && self.platform.layout.nodes[self.node].entry.is_some()
+    }
+
+    fn list(&self, _directory: &Utf8Path) -> Result<Vec<String>, HostError> {
+        Ok(Vec::new())
     }
 
     fn write(&self, path: &Utf8Path, text: String) -> Result<(), HostError> {
@@ -210,6 +219,13 @@ impl Network for NodeWorld {
     fn ping(&self, _own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Ping> {
         let (world, way) = (self.clone(), Way::Private(self.platform.layout.at(other).unwrap()));
         Ok(Box::new(move || usize::from(world.state().is_answered(world.node, way))))
+    }
+
+    async fn list_services(&self, _login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError> {
+        while !self.state().reaches_kubernetes(self.node) {
+            pause_for(Duration::from_secs(1)).await;
+        }
+        Ok(self.state().list_services())
     }
 
     async fn cloud_token(&self, path: &Utf8Path) -> Result<SecretString, String> {

@@ -31,6 +31,8 @@ pub(super) struct NodeState {
     /// Counts its boots, so that the tasks of an earlier one have no effect.
     pub(super) boot: u32,
     pub(super) faults: Vec<Fault>,
+    /// When Kubernetes has last heard of it.
+    pub(super) reported_at: Duration,
     pub(super) memory: Memory,
 }
 
@@ -45,6 +47,8 @@ pub(super) struct Memory {
     pub(super) closed: (Vec<Ipv4Addr>, Duration),
     /// Takes the datagrams for its guard.
     pub(super) guard: Option<UnboundedSender<(SocketAddr, Vec<u8>)>>,
+    /// The workers that get its pods' calls, if `bypass` has chosen some.
+    pub(super) detours: Vec<NodeId>,
     pub(super) haproxy: haproxy::Haproxy,
     pub(super) keepalived: keepalived::Keepalived,
 }
@@ -73,6 +77,7 @@ impl State {
             power: Power::Running,
             boot: 1,
             faults: Vec::new(),
+            reported_at: Duration::ZERO,
             memory: Memory::default(),
         };
         Self {
@@ -112,6 +117,7 @@ impl State {
         if self.ticks.is_multiple_of(2) {
             self.tick_keepalived();
             self.tick_haproxy();
+            self.tick_kubernetes();
             self.tick_visitors();
         }
         self.ticks += 1;

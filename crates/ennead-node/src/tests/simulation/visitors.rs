@@ -1,5 +1,6 @@
-//! Browsers that follow DNS, and try the next address if a connection fails. Each request writes a
-//! row. On a platform without an entry, they are clients of the database's load balancers.
+//! Browsers that follow DNS, and try the next address if a connection fails. Each request calls
+//! another application, and writes a row. On a platform without an entry, they are clients of the
+//! database's load balancers.
 
 use std::net::Ipv4Addr;
 use std::time::Duration;
@@ -62,6 +63,7 @@ impl State {
         let worker = worker.filter(|it| self.is_prompt(balancer, Way::Private(*it)));
         let worker =
             worker.ok_or_else(|| format!("{} reaches no worker", self.layout.name(balancer)))?;
+        self.call_from(worker)?;
         self.write_from(worker)
     }
 

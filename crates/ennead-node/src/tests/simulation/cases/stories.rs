@@ -75,6 +75,18 @@ async fn no_site_sends_requests_to_a_worker_whose_private_network_is_cut() {
     platform.expect(platform.outage_after(begun) < seconds(10), "the other worker serves");
 }
 
+/// Kubernetes keeps its replica in the service for 20 seconds.
+#[tokio::test(start_paused = true)]
+async fn calls_between_pods_avoid_a_worker_that_hangs() {
+    let mut platform = Simulation::of_preset("compact").await;
+    let begun = platform.now();
+
+    platform.cause(platform.node("crm-app-hil-1"), Fault::Hang);
+    platform.run_for(seconds(20)).await;
+
+    platform.expect(platform.outage_after(begun) < seconds(3), "the other replica answers");
+}
+
 #[tokio::test(start_paused = true)]
 async fn a_dead_primary_is_fenced_and_the_same_seed_gives_the_same_run() {
     let mut reports = Vec::new();
