@@ -1,4 +1,4 @@
-//! Which nodes hold the token of Hetzner's API.
+//! Which nodes hold the token of Hetzner's API, and what their daemons need to use it.
 
 use ennead_guard::config::Cloud;
 use ennead_model::{Node, NodeAction, Ref, RefKind, components};
@@ -19,6 +19,11 @@ pub(crate) fn token_file(node: &Node, path: &str) -> NodeAction {
     } else {
         NodeAction::Absent { path: path.into() }
     }
+}
+
+/// Returns the reference to the cloud's ID of a node's server.
+pub(crate) fn server_id(node: &Node) -> String {
+    Ref::new(RefKind::ServerId, &node.name).to_string()
 }
 
 /// Returns how a daemon reaches the cloud, with the token at this path.

@@ -32,6 +32,7 @@ pub mod etcd;
 pub mod firewall;
 pub mod guard;
 pub mod haproxy;
+pub mod heartbeats;
 pub mod home;
 pub mod journal;
 pub mod keepalived;
@@ -152,6 +153,7 @@ components! {
     elasticsearch,
     metrics,
     prometheus,
+    heartbeats,
     guard,
 }
 

@@ -2,7 +2,7 @@
 //! a guard.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::Ipv4Addr;
+use std::net::{Ipv4Addr, SocketAddrV4};
 
 use camino::Utf8PathBuf;
 use ennead_model::{NodeName, SiteName, VolumeGroup};
@@ -38,6 +38,9 @@ pub struct Config<Id = ServerId> {
     /// Their private addresses, for heartbeats. The configuration of version 0.3.0 has none.
     #[serde(default)]
     pub addresses: BTreeMap<NodeName, Ipv4Addr>,
+    /// The private addresses of the nodes without a guard, which send heartbeats too.
+    #[serde(default)]
+    pub other_addresses: BTreeMap<NodeName, Ipv4Addr>,
     /// Nodes whose load balancers mark the servers on a dead node as down.
     #[serde(default)]
     pub balancers: BTreeSet<NodeName>,
@@ -68,6 +71,30 @@ pub struct Config<Id = ServerId> {
 
 fn yes() -> bool {
     true
+}
+
+impl Config {
+    pub fn heartbeats(&self) -> HeartbeatConfig {
+        HeartbeatConfig {
+            node: self.node.clone(),
+            address: SocketAddrV4::new(self.address, self.echo_port),
+            guards: self.addresses.clone(),
+            others: self.other_addresses.clone(),
+        }
+    }
+}
+
+/// A node's peers for heartbeats. A node without a guard has this as a JSON file.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HeartbeatConfig {
+    pub node: NodeName,
+    /// Its private address, and the UDP port that all nodes use.
+    pub address: SocketAddrV4,
+    /// The private addresses of all guards.
+    pub guards: BTreeMap<NodeName, Ipv4Addr>,
+    /// Those of the other nodes. They do not exchange heartbeats with each other, so only a guard
+    /// has these.
+    pub others: BTreeMap<NodeName, Ipv4Addr>,
 }
 
 /// A node of the PostgreSQL cluster.

@@ -1,5 +1,5 @@
-//! The status file, which a guard replaces every second. The node's other daemons, the return to the
-//! home site and `ennead status` read it.
+//! The status file, which a guard replaces every second. On a node without one, the daemon that
+//! sends heartbeats does. Other daemons, the return to the home site and `ennead status` read it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -29,6 +29,9 @@ pub struct Status {
     pub at: Timestamp,
     /// The guard's node.
     pub node: NodeName,
+    /// Whether the node has no guard, and the daemon that only sends heartbeats has written this.
+    #[serde(default)]
+    pub is_without_guard: bool,
     pub leads: bool,
     /// Its term, if it leads.
     pub term: Option<u64>,
@@ -56,8 +59,12 @@ pub struct Status {
 pub struct Faults {
     /// The nodes whose own network is bad now.
     pub bad_network: BTreeSet<NodeName>,
+    /// The nodes whose network was bad for ten seconds in total, and has had no quiet minute since.
+    pub unreliable: BTreeSet<NodeName>,
     /// The lasting faults of the last five minutes, for alerts.
     pub half_dead: Vec<(NodeName, Fault)>,
+    /// The links that have dropped only large packets in the last five minutes, by their two ends.
+    pub small_mtu: Vec<[NodeName; 2]>,
 }
 
 /// What is wrong with a node that still answers. `Display` continues the node's name.
@@ -84,6 +91,7 @@ impl Status {
             format_version: FORMAT_VERSION,
             at,
             node: node.clone(),
+            is_without_guard: false,
             leads: view.term.is_some(),
             term: view.term.map(|it| it.0),
             phase: view.phase.to_owned(),

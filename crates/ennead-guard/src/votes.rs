@@ -82,7 +82,7 @@ pub enum Doubt {
     Suspected(BTreeSet<NodeName>),
     /// Too few observers of the majority find the node silent: only these.
     FewWitnesses(BTreeSet<NodeName>),
-    /// All witnesses are in one failure domain, which is not enough: it is the node's own, or a
+    /// All witnesses are in one failure domain, which is not enough: it is the node's own, or an
     /// observer in the node's own domain belongs to the majority but has no opinion yet.
     /// Contains the node's own domain.
     OneDomain(Domain),

@@ -14,6 +14,7 @@ pub const ETCD: &ComponentName = &ComponentName::known("etcd");
 pub const FIREWALL: &ComponentName = &ComponentName::known("firewall");
 pub const GUARD: &ComponentName = &ComponentName::known("guard");
 pub const HAPROXY: &ComponentName = &ComponentName::known("haproxy");
+pub const HEARTBEATS: &ComponentName = &ComponentName::known("heartbeats");
 pub const HOME: &ComponentName = &ComponentName::known("home");
 pub const JOURNAL: &ComponentName = &ComponentName::known("journal");
 pub const KEEPALIVED: &ComponentName = &ComponentName::known("keepalived");

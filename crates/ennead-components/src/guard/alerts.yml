@@ -15,3 +15,9 @@ groups:
         annotations:
           summary: "a write to the disk of {{ $labels.instance }} has hung for 20 seconds"
           runbook: "if it happens again, `ennead node replace {{ $labels.instance }}` gives it another server"
+      - alert: MtuTooSmall
+        expr: count(max by (one, other) (ennead_guard_small_mtu))
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} of the links between nodes drop large packets but pass small ones: an MTU is wrong"
+          runbook: "`ennead status` or `ennead logs` names the links; on one end, `ping -M do -s SIZE ADDRESS` shows which sizes arrive"

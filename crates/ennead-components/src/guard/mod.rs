@@ -26,6 +26,7 @@ pub static COMPONENT: Component = Component {
         components::HAPROXY,
         components::KEEPALIVED,
         components::METRICS,
+        components::HEARTBEATS,
     ],
     check: check::check,
     place: |options, nodes| {

@@ -36,21 +36,51 @@ impl InstanceStatus for Status {
         let mut warnings: Vec<_> =
             why.map(|why| format!("the guard would not fence a dead primary: {why}")).collect();
         // All guards see the same, so only one speaks.
-        for (node, fault) in self.faults.half_dead.iter().filter(|_| self.leads) {
-            warnings.push(format!(
-                "in the last five minutes, {node} {fault}; if that goes on, run `ennead node replace {node}`"
-            ));
+        if self.leads {
+            warnings.extend(describe(&self.faults));
         }
         warnings
     }
 
     fn metrics(&self, to: &mut Metrics) {
-        for (node, fault) in &self.faults.half_dead {
+        self.faults.metrics(to);
+    }
+}
+
+fn describe(faults: &Faults) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (node, fault) in &faults.half_dead {
+        warnings.push(format!(
+                "in the last five minutes, {node} {fault}; if that goes on, run `ennead node replace {node}`"
+            ));
+    }
+
+    let links: Vec<String> =
+        faults.small_mtu.iter().map(|[one, other]| format!("{one} and {other}")).collect();
+    if !links.is_empty() {
+        warnings.push(format!(
+                "in the last five minutes, only small packets got through between {}; check the MTU of their interfaces",
+                links.join(", ")
+            ));
+    }
+    warnings
+}
+
+impl InstanceStatus for Faults {
+    fn metrics(&self, to: &mut Metrics) {
+        for (node, fault) in &self.half_dead {
             let name = match fault {
                 Fault::Network => "ennead_guard_bad_network",
                 Fault::Disk => "ennead_guard_stalled_disk",
             };
             to.add(name, &[("node", node.as_str())], 1);
+        }
+        for [one, other] in &self.small_mtu {
+            to.add(
+                "ennead_guard_small_mtu",
+                &[("one", one.as_str()), ("other", other.as_str())],
+                1,
+            );
         }
     }
 }

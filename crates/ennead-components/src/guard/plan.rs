@@ -6,15 +6,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use askama::Template;
 use ennead_guard::config::{CONFIG_VERSION, Config, Database, Etcd, Volumes, Worker};
 use ennead_host::Agent;
-use ennead_model::{Fleet, Node, NodeAction, NodeName, OnChange, Ref, RefKind, components};
+use ennead_model::{Fleet, Node, NodeAction, NodeName, OnChange, components};
 use serde_json::json;
 
 use super::NAME;
-use crate::action::{directory, file, passes, peers, udp, unit};
-use crate::cloud_token::{cloud_access, holds_token, token_file};
+use crate::action::{directory, file, passes, udp, unit};
+use crate::cloud_token::{cloud_access, holds_token, server_id, token_file};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::{render, to_toml};
-use crate::{Context, Declaration, Disruption, Priority, Usage, etcd, haproxy, postgres, volumes};
+use crate::{
+    Context, Declaration, Disruption, Peers, Priority, Usage, etcd, haproxy, postgres, volumes,
+};
 
 const CONFIG_PATH: &str = "/etc/ennead/guard.toml";
 const DIR: &str = "/etc/ennead/guard";
@@ -64,7 +66,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             OnChange::Restart,
             &[CONFIG_PATH.into(), UNIT_PATH.into(), CLIENT.cert_path(), CA_PATH.into()],
         )],
-        ports: vec![udp(options.echo_port, peers(&[NAME]), "echo requests of other guards")],
+        ports: vec![udp(options.echo_port, Peers::Fleet, "echo requests and heartbeats")],
         health: Some(passes(Agent::GuardStatus.command())),
         alerts: include_str!("alerts.yml").to_owned(),
         health_deadline_s: HEALTH_DEADLINE_S,
@@ -94,6 +96,8 @@ fn config(context: &Context<'_>, node: &Node) -> Config<String> {
             .insert(member.name.clone(), Database { server: server_id(member), site, address });
     }
     let leaders = fleet.running(NAME).filter(|guard| holds_token(guard));
+    let others = fleet.nodes.values().filter(|it| !it.components.contains(NAME));
+    let address = |node: &Node| (node.name.clone(), node.address);
     let has_balancer = node.components.contains(components::HAPROXY);
 
     Config {
@@ -105,7 +109,8 @@ fn config(context: &Context<'_>, node: &Node) -> Config<String> {
         address: node.address,
         databases,
         observers: fleet.running(NAME).map(|it| (it.name.clone(), it.site.clone())).collect(),
-        addresses: fleet.running(NAME).map(|it| (it.name.clone(), it.address)).collect(),
+        addresses: fleet.running(NAME).map(address).collect(),
+        other_addresses: others.map(address).collect(),
         balancers: fleet.running(components::HAPROXY).map(|it| it.name.clone()).collect(),
         balancer_socket: has_balancer.then(|| haproxy::SOCKET.into()),
         workers: workers(fleet, node),
@@ -122,10 +127,6 @@ fn config(context: &Context<'_>, node: &Node) -> Config<String> {
         cloud: cloud_access(TOKEN_PATH),
         timing: options.timing.clone(),
     }
-}
-
-fn server_id(node: &Node) -> String {
-    Ref::new(RefKind::ServerId, &node.name).to_string()
 }
 
 fn volumes_file(fleet: &Fleet, node: &Node) -> NodeAction {

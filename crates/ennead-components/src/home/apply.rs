@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use ennead_guard::status::{Faults, STATUS_PATH};
 use ennead_host::{Agent, Command, Host, clock};
+use ennead_model::NodeName;
 use serde::{Deserialize, Serialize};
 
 use crate::component::ComponentError;
@@ -35,13 +36,6 @@ pub fn stay(time: Duration) -> Command {
     Command::new("sh").args(["-c", script, "sh", STAY_PATH, &time.as_secs().to_string()])
 }
 
-/// Returns whether this node's guard finds a bad network. Any node's counts, because the primary
-/// may go to another one than this, and a switchover needs the replicas.
-async fn is_any_network_bad(host: &dyn Host) -> Result<bool, ComponentError> {
-    let file = host.read(STATUS_PATH.into()).await?.unwrap_or_default();
-    Ok(!Faults::in_file(&file, clock::now()).bad_network.is_empty())
-}
-
 /// Arguments of the actions `return-home` and `take-over`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Return {
@@ -51,9 +45,21 @@ pub struct Return {
     pub home: Vec<Ipv4Addr>,
     /// The number of all instances.
     pub instances: usize,
+    /// Their nodes. The units of earlier versions name none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub nodes: Vec<NodeName>,
 }
 
 impl Return {
+    /// Returns whether the network of any instance is bad or unreliable. The primary may go to
+    /// another one than this, and a switchover needs the replicas.
+    async fn is_any_network_bad(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+        let file = host.read(STATUS_PATH.into()).await?.unwrap_or_default();
+        let faults = Faults::in_file(&file, clock::now());
+        let mut bad = faults.bad_network.union(&faults.unreliable);
+        Ok(bad.any(|node| self.nodes.is_empty() || self.nodes.contains(node)))
+    }
+
     /// Runs the component's action `take-over` if a takeover is possible now and was also possible
     /// at the last check. Returns whether the action ran.
     pub(crate) async fn when_settled(
@@ -62,7 +68,7 @@ impl Return {
         component: &str,
         is_possible: bool,
     ) -> Result<bool, ComponentError> {
-        let is_possible = is_possible && !is_any_network_bad(host).await?;
+        let is_possible = is_possible && !self.is_any_network_bad(host).await?;
         let mark = format!("/run/ennead-{component}-may-return");
         let was_possible = host.read(mark.as_str().into()).await?.is_some();
         if is_possible != was_possible {

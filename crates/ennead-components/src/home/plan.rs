@@ -33,6 +33,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             node: node.name.to_string(),
             home: at_home.map(|other| other.address).collect(),
             instances: fleet.running(component).count(),
+            nodes: fleet.running(component).map(|other| other.name.clone()).collect(),
         };
         let service = Service { component, arguments: serde_json::json!(arguments).to_string() };
 

@@ -8,7 +8,7 @@ use ennead_model::{Entry, Node, NodeName, Ref, RefKind, SiteName};
 
 use super::NAME;
 use super::config::{Acme, Address, Client, Config, Pace, Peer, Record, VERSION};
-use crate::cloud_token::{cloud_access, holds_token};
+use crate::cloud_token::{cloud_access, holds_token, server_id};
 use crate::leaf::{CA_PATH, Purpose};
 use crate::{Context, Usage, etcd, haproxy};
 
@@ -84,10 +84,6 @@ pub(super) fn address(entry: &Entry, site: &SiteName) -> Address<String, String>
         ip: Ref::new(RefKind::FloatingIp, &name).to_string(),
         id: Ref::new(RefKind::FloatingIpId, &name).to_string(),
     }
-}
-
-fn server_id(node: &Node) -> String {
-    Ref::new(RefKind::ServerId, &node.name).to_string()
 }
 
 fn peer(node: &Node) -> Peer<String, String> {

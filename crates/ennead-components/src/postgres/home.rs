@@ -85,7 +85,8 @@ mod tests {
 
     #[test]
     fn the_primary_returns_only_if_all_members_are_well() {
-        let wanted = Return { node: "a1".to_owned(), home: Vec::new(), instances: 3 };
+        let wanted =
+            Return { node: "a1".to_owned(), home: Vec::new(), instances: 3, nodes: Vec::new() };
         let healthy = json!([
             { "Member": "a1", "Role": "Quorum Standby", "State": "streaming", "Lag in MB": 0, "Tags": { "failover_priority": 2 } },
             { "Member": "a2", "Role": "Quorum Standby", "State": "streaming", "Lag in MB": 0 },

@@ -274,7 +274,7 @@ impl Guard {
 }
 
 /// A snapshot of a guard, for its status.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct View {
     /// Name of its state, as in the README's diagram.
     pub phase: &'static str,

@@ -1,4 +1,4 @@
-//! Five guards on a simulated network: 0 to 2 are in one site, 3 and 4 in another.
+//! Six nodes on a simulated network: 3 and 4 are in one site, and the others in another.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
@@ -9,34 +9,63 @@ fn name(number: usize) -> NodeName {
 }
 
 fn is_far(from: usize, to: usize) -> bool {
-    (from < 3) != (to < 3)
+    (3..5).contains(&from) != (3..5).contains(&to)
 }
 
-/// Runs for 50 s, of which the first 10 have no fault. `loss` gives the percent of heartbeats that
-/// are lost from one node to another, at a time. Returns the nodes that a majority of guards finds
-/// bad at the end, and those that any guard has ever found bad.
-fn judge(loss: impl Fn(usize, usize, u64) -> u64) -> [Vec<usize>; 2] {
-    let mut guards: Vec<_> = (0..5).map(|it| Heartbeats::new(name(it))).collect();
-    let mut ever = BTreeSet::new();
-    for now_ms in (0..200).map(|step| step * EVERY_MS) {
-        for from in 0..5 {
-            let heartbeat = guards[from].beat(now_ms, false);
-            ever.extend(guards[from].bad_networks(0));
-            for to in (0..5).filter(|to| *to != from) {
-                let mut dice = DefaultHasher::new();
-                (now_ms, from, to).hash(&mut dice);
-                if now_ms < 10_000 || dice.finish() % 100 >= loss(from, to, now_ms) {
-                    guards[to].received(now_ms, name(from), heartbeat.clone());
+/// Five guards, and a worker without one.
+struct Network {
+    nodes: Vec<Heartbeats>,
+    now_ms: u64,
+    /// The nodes that any guard has ever found bad.
+    ever_bad: BTreeSet<NodeName>,
+}
+
+const WORKER: usize = 5;
+
+impl Network {
+    /// Starts with ten seconds without a fault.
+    fn new() -> Self {
+        let guards: BTreeSet<NodeName> = (0..WORKER).map(name).collect();
+        let nodes = (0..=WORKER).map(|it| Heartbeats::new(name(it), guards.clone())).collect();
+        let mut network = Self { nodes, now_ms: 0, ever_bad: BTreeSet::new() };
+        network.run(10, |_, _, _| 0);
+        network
+    }
+
+    /// `loss` gives the percent of packets that are lost from one node to another, at a time.
+    fn run(&mut self, seconds: u64, loss: impl Fn(usize, usize, u64) -> u64) {
+        for _ in 0..seconds * 1_000 / EVERY_MS {
+            let now_ms = self.now_ms;
+            for from in 0..=WORKER {
+                let heartbeat = self.nodes[from].beat(now_ms, false);
+                for to in (0..=WORKER).filter(|to| *to != from) {
+                    let mut dice = DefaultHasher::new();
+                    (now_ms, from, to).hash(&mut dice);
+                    if dice.finish() % 100 >= loss(from, to, now_ms) {
+                        self.nodes[to].received(now_ms, name(from), heartbeat.clone());
+                        self.nodes[to].received_probe(&name(from));
+                    }
                 }
             }
+            self.ever_bad.extend(self.nodes[..WORKER].iter().flat_map(Heartbeats::bad_networks));
+            self.now_ms += EVERY_MS;
         }
     }
 
-    let votes = |node| guards.iter().filter(|it| it.bad_networks(10_000).contains(&node)).count();
-    [
-        (0..5).filter(|it| votes(name(*it)) >= 3).collect(),
-        (0..5).filter(|it| ever.contains(&name(*it))).collect(),
-    ]
+    /// Returns the nodes that a majority of the guards finds unreliable.
+    fn unreliable(&self) -> Vec<usize> {
+        let guards = &self.nodes[..WORKER];
+        let votes = |node| guards.iter().filter(|it| it.unreliable().contains(&node)).count();
+        (0..=WORKER).filter(|it| votes(name(*it)) >= 3).collect()
+    }
+}
+
+/// Causes a fault for 40 s. Returns the nodes that are unreliable then, and those ever found bad.
+fn judge(loss: impl Fn(usize, usize, u64) -> u64) -> [Vec<usize>; 2] {
+    let mut network = Network::new();
+    network.run(40, loss);
+    let ever_bad = (0..=WORKER).filter(|it| network.ever_bad.contains(&name(*it))).collect();
+    [network.unreliable(), ever_bad]
 }
 
 fn percent(is_hit: bool, percent: u64) -> u64 {
@@ -45,7 +74,7 @@ fn percent(is_hit: bool, percent: u64) -> u64 {
 
 #[test]
 fn each_fault_is_blamed_on_its_node_alone() {
-    for node in 0..5 {
+    for node in 0..=WORKER {
         let (hit, expected) = (|from, to| from == node || to == node, [vec![node], vec![node]]);
         assert_eq!(judge(|from, to, _| percent(hit(from, to), 20)), expected, "loss");
         assert_eq!(judge(|from, _, _| percent(from == node, 20)), expected, "outgoing loss");
@@ -56,7 +85,8 @@ fn each_fault_is_blamed_on_its_node_alone() {
 
         // In the small site, only one link is cut, and either end may be the cause.
         let private = judge(|from, to, _| percent(hit(from, to) && !is_far(from, to), 100));
-        assert_eq!(private, if node < 3 { expected } else { Default::default() }, "private side");
+        let is_in_small_site = is_far(0, node);
+        assert_eq!(private, if is_in_small_site { Default::default() } else { expected });
     }
 }
 
@@ -76,4 +106,38 @@ fn nobody_is_blamed_for_a_death_a_partition_a_short_cut_or_loss_everywhere() {
         assert_eq!(judge(|from, to, _| percent(is_far(from, to), loss)), nobody, "{loss}");
         assert_eq!(judge(|_, _, _| loss), nobody, "{loss}");
     }
+}
+
+/// Together with one bad link between guards, that would make two.
+#[test]
+fn a_workers_reports_blame_no_guard() {
+    let is_cut = |from, to| from == 0 && (to == WORKER || to == 3);
+    assert_eq!(judge(|from, to, _| percent(is_cut(from, to), 100)), <[Vec<usize>; 2]>::default());
+}
+
+#[test]
+fn short_faults_add_up_and_a_quiet_minute_ends_them() {
+    let mut network = Network::new();
+    let is_cut = |from, to, now_ms| to == 0 && from < 3 && now_ms % 20_000 >= 10_000;
+
+    network.run(20, |from, to, now_ms| percent(is_cut(from, to, now_ms), 100));
+    assert!(network.unreliable().is_empty(), "one cut of 10 s is noticed after 3 s");
+    network.run(20, |from, to, now_ms| percent(is_cut(from, to, now_ms), 100));
+    assert_eq!(network.unreliable(), [0]);
+
+    network.run(45, |_, _, _| 0);
+    assert!(network.unreliable() == [0] && network.nodes[1].bad_networks().is_empty());
+    network.run(10, |_, _, _| 0);
+    assert!(network.unreliable().is_empty());
+}
+
+#[test]
+fn a_guard_of_the_previous_version_is_not_expected_to_send_probes() {
+    let mut own = Heartbeats::new(name(0), [name(0), name(1)].into());
+    for number in 0..100 {
+        let old = format!(r#"{{"number":{number},"hears":{{"n0":"good"}},"disk_stalls":false}}"#);
+        own.received(number * EVERY_MS, name(1), serde_json::from_str(&old).unwrap());
+        own.beat(number * EVERY_MS, false);
+    }
+    assert!(own.small_mtu(100 * EVERY_MS).is_empty());
 }

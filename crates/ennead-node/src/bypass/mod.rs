@@ -8,10 +8,10 @@ mod ping;
 mod requests;
 mod rules;
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_components::bypass::{Settings, Worker};
+use ennead_guard::status::Faults;
 use ennead_host::Command;
 use ennead_host::clock::pause_for;
 use tokio::sync::watch;
@@ -51,19 +51,18 @@ pub(crate) async fn run_in(world: &dyn World, settings: &Settings) {
 
 async fn check_workers(world: &dyn World, settings: &Settings, sender: &watch::Sender<States>) {
     let mut pingers: Vec<_> = settings.workers.iter().map(|_| Pinger::default()).collect();
-    let mut bad = BTreeSet::new();
+    let mut faults = Faults::default();
 
     for round in (0..ping::PER_SECOND).cycle() {
         if round == 0 {
-            bad = crate::guard::faults(world).bad_network;
+            faults = crate::guard::faults(world);
         }
 
         sender.send_if_modified(|states| {
             let mut has_changed = false;
             for ((worker, old), pinger) in states.iter_mut().zip(&mut pingers) {
-                let by_guards =
-                    if bad.contains(&worker.name) { State::Partitioned } else { State::Healthy };
-                let state = pinger.round(world, settings.address, worker.address).max(by_guards);
+                let by_pings = pinger.round(world, settings.address, worker.address);
+                let state = by_pings.max(by_heartbeats(&faults, worker));
                 if state != *old {
                     tracing::info!(worker = %worker.name, ?state, "its network has changed");
                     (*old, has_changed) = (state, true);
@@ -72,6 +71,16 @@ async fn check_workers(world: &dyn World, settings: &Settings, sender: &watch::S
             has_changed
         });
         pause_for(Duration::from_secs(1) / ping::PER_SECOND).await;
+    }
+}
+
+fn by_heartbeats(faults: &Faults, worker: &Worker) -> State {
+    if faults.bad_network.contains(&worker.name) {
+        State::Partitioned
+    } else if faults.unreliable.contains(&worker.name) {
+        State::Lossy
+    } else {
+        State::Healthy
     }
 }
 

@@ -14,12 +14,14 @@ const UNREACHABLE_ROUNDS: usize = 12;
 /// It is lossy if [`LOST_MIN`] answers are missing in this many rounds: a tenth in 10 s.
 const ROUNDS_KEPT: usize = 80;
 const LOST_MIN: usize = 8;
+/// A worker that is unreachable twice within this many rounds counts as lossy for as many: 60 s.
+const QUIET_ROUNDS: usize = 480;
 
 /// A worker's network, from best to worst.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum State {
     Healthy,
-    /// It gets new traffic only if no better worker can serve.
+    /// It loses packets, or has recently. It gets new traffic only if no better worker can serve.
     Lossy,
     /// The guards blame its network. It may answer this node and yet reach no database, so open
     /// connections are closed if a better worker can serve.
@@ -33,6 +35,9 @@ pub(super) struct Pinger {
     ping: Option<Ping>,
     /// The number of answers in each round, newest first.
     answers: VecDeque<usize>,
+    /// The rounds since it was last unreachable; `None` after [`QUIET_ROUNDS`].
+    since_outage: Option<usize>,
+    is_flapping: bool,
 }
 
 impl Pinger {
@@ -55,8 +60,14 @@ impl Pinger {
         }
 
         if self.answers.iter().take_while(|it| **it == 0).count() >= UNREACHABLE_ROUNDS {
-            State::Unreachable
-        } else if self.answers.iter().sum::<usize>() + LOST_MIN <= self.answers.len() {
+            self.is_flapping |= self.since_outage.is_some_and(|rounds| rounds > 0);
+            self.since_outage = Some(0);
+            return State::Unreachable;
+        }
+
+        self.since_outage = self.since_outage.map(|it| it + 1).filter(|it| *it < QUIET_ROUNDS);
+        self.is_flapping &= self.since_outage.is_some();
+        if self.is_flapping || self.answers.iter().sum::<usize>() + LOST_MIN <= self.answers.len() {
             State::Lossy
         } else {
             State::Healthy
@@ -70,6 +81,7 @@ mod tests {
 
     #[test]
     fn only_unbroken_silence_after_an_answer_is_silence() {
+        let flap = format!("{}{}", "0".repeat(20), "1".repeat(100));
         for (rounds, expected) in [
             ("0".repeat(99), State::Healthy),
             (format!("1{}", "0".repeat(11)), State::Lossy),
@@ -77,6 +89,8 @@ mod tests {
             (format!("1{}", "0".repeat(200)), State::Unreachable),
             (format!("1{}1", "0".repeat(200)), State::Lossy),
             (format!("1{}{}", "0".repeat(200), "1".repeat(80)), State::Healthy),
+            (format!("1{}", flap.repeat(2)), State::Lossy),
+            (format!("1{}{}", flap.repeat(2), "1".repeat(400)), State::Healthy),
             ("11110".repeat(20), State::Lossy),
             ("00005".repeat(20), State::Healthy),
         ] {

@@ -228,7 +228,10 @@ impl<'a> Watch<'a> {
         if self.world.exists(OUT_OF_USE.into()) {
             return Health::Unknown;
         }
-        let is_bad = faults(self.world).bad_network.contains(&self.config.node)
+        // An unreliable node gives the addresses up, but is better than none for taking them.
+        let (faults, own) = (faults(self.world), &self.config.node);
+        let is_bad = faults.bad_network.contains(own)
+            || (faults.unreliable.contains(own) && is_elected(self.world, self.config))
             || !is_in_network(self.world, self.config);
         let otherwise = if is_bad { Health::Impaired } else { Health::Good };
         let state = self.state();

@@ -3,13 +3,12 @@
 //! Sentinels do not, as long as most of them still reach it. This node's own Sentinel promotes only
 //! a replica that it reaches, and so one that can get the last writes.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_components::{ComponentAction as _, valkey};
 use ennead_host::clock::pause_for;
 
-use super::tasks::Tasks;
+use super::heartbeats::Monitor;
 
 /// After how many seconds of a bad network to try. Not for ever, because each try pauses writes.
 const TRIES_AT_S: [u32; 3] = [5, 20, 60];
@@ -36,19 +35,26 @@ impl Fault {
     }
 }
 
+/// With several bad networks, the next primary might be no better. Only guards count as the others,
+/// so that no worker can hold a primary back.
+fn is_only_bad_one(monitor: &Monitor) -> bool {
+    let (own, heartbeats) = (&monitor.config.node, monitor.heartbeats());
+    let mut bad = heartbeats.bad_networks();
+    let is_bad = bad.remove(own) || heartbeats.unreliable().contains(own);
+    is_bad && !bad.iter().any(|other| monitor.config.guards.contains_key(other))
+}
+
 /// Never returns.
-pub(crate) async fn watch(tasks: Arc<Tasks>) {
+pub(super) async fn watch(monitor: &Monitor) {
     let mut fault = Fault::default();
     loop {
         pause_for(Duration::from_secs(1)).await;
-        // With several bad networks, the next primary might be no better.
-        let bad = tasks.heartbeats().bad_networks(0);
-        if !fault.is_due(bad.len() == 1 && bad.contains(&tasks.config.node)) {
+        if !fault.is_due(is_only_bad_one(monitor)) {
             continue;
         }
 
         let command = valkey::Action::StepDown.command();
-        match tasks.world.run(&command.deadline(COMMAND_MAX)).await {
+        match monitor.world.run(&command.deadline(COMMAND_MAX)).await {
             Ok(_) => fault.is_handled = true,
             Err(error) => tracing::warn!(%error, "a cache's primary stays on this bad network"),
         }

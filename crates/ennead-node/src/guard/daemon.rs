@@ -6,7 +6,7 @@ use std::sync::Arc;
 use ennead_guard::detect::Reach;
 use ennead_guard::disk_stall::Wal;
 use ennead_guard::message::Command;
-use ennead_guard::status::{Faults, Status};
+use ennead_guard::status::Status;
 use ennead_guard::votes::Vote;
 use ennead_guard::{Event, Evidence, Guard, Request};
 use ennead_model::NodeName;
@@ -15,7 +15,6 @@ use super::cluster::Reading;
 use super::election::{Election, Upkeep};
 use super::status::Recent;
 use super::store::Voting;
-use super::switchover::LASTING_MS;
 use super::tasks::{TaskEvent, Tasks};
 
 /// Maximum number of lines of evidence in the status file. Two fences in ten minutes produce about
@@ -128,14 +127,8 @@ impl Daemon {
 
     /// Returns the guard's status.
     pub(crate) fn status(&mut self) -> Status {
-        let (now_ms, heartbeats) = (self.tasks.now_ms(), self.tasks.heartbeats());
-        let (networks, disks) =
-            (heartbeats.bad_networks(LASTING_MS), heartbeats.stalled_disks(now_ms));
-        let faults = Faults {
-            bad_network: heartbeats.bad_networks(0),
-            half_dead: self.recent.update(&self.tasks.world, now_ms, networks, disks),
-        };
-        let view = self.guard.view(now_ms);
+        let faults = self.recent.faults(&self.tasks.monitor);
+        let view = self.guard.view(self.tasks.now_ms());
         let status = Status::new(self.tasks.world.now(), &self.tasks.config.node, view, faults);
         Status { problem: self.problem.clone(), evidence: self.evidence.clone(), ..status }
     }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_host::clock::pause_for;
+use ennead_model::NodeName;
 
 use super::tasks::Tasks;
 use crate::etcd::EtcdError;
@@ -40,11 +41,17 @@ async fn check_leader(tasks: &Tasks) -> Result<(), EtcdError> {
         return Ok(());
     }
 
-    let bad = tasks.heartbeats().bad_networks(0);
+    let bad = tasks.heartbeats().bad_networks();
     if !bad.contains(&config.node) {
-        // While another node's network is bad, the leader stays: it might go there.
+        // While another guard's network is bad or unreliable, the leader stays: it might go there.
+        let unreliable = tasks.heartbeats().unreliable();
+        let is_other_guard =
+            |node: &NodeName| *node != config.node && config.observers.contains_key(node);
+        if bad.union(&unreliable).any(is_other_guard) {
+            return Ok(());
+        }
         let primary = tasks.store.read_lease().await.ok().flatten();
-        if !bad.is_empty() || primary.is_none_or(|holder| holder.member != config.node) {
+        if primary.is_none_or(|holder| holder.member != config.node) {
             return Ok(());
         }
     }

@@ -38,7 +38,7 @@ pub enum GuardError {
         why: String,
     },
     /// A socket cannot be opened.
-    #[error("cannot listen for echo requests on {address}")]
+    #[error("cannot listen for echo requests and heartbeats on {address}")]
     Listen {
         address: String,
         /// The cause.

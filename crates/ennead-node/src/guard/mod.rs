@@ -43,6 +43,7 @@ mod echo;
 mod election;
 mod follow_primary;
 mod heartbeats;
+mod heartbeats_only;
 mod keys;
 mod leader;
 mod load;
@@ -61,12 +62,14 @@ mod tests;
 mod volumes;
 
 pub use ennead_guard::status::{STATUS_PATH, Status};
+pub use heartbeats_only::send_heartbeats;
 pub use load::{GuardError, load};
 pub use run::{hold, reset_fence_count, run};
 pub(crate) use status::faults;
 #[cfg(test)]
 pub(crate) use {
     echo::{Port, Receive},
+    heartbeats_only::send_heartbeats_in,
     reach::Probes,
     run::{Surroundings, run_in},
 };

@@ -8,10 +8,9 @@ use std::time::Duration;
 use camino::Utf8Path;
 use ennead_guard::after_fence::{Balancers, Kernels, Postgres, Reaction};
 use ennead_guard::config::Config;
-use ennead_guard::heartbeat::Heartbeats;
 use ennead_guard::words::domains;
 use ennead_guard::{Guard, Settings, Watched};
-use ennead_host::clock::{Stopwatch, pause_for, wait_until};
+use ennead_host::clock::wait_until;
 use ennead_host::files;
 use ennead_model::{ComponentName, components};
 use tokio::net::UdpSocket;
@@ -22,12 +21,13 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 use super::cloud::Cloud;
 use super::daemon::Daemon;
 use super::echo::Port;
+use super::heartbeats::Monitor;
 use super::keys::KeyNames;
 use super::load::GuardError;
 use super::reach::{Prober, Probes, RealProbes};
 use super::store::Store;
 use super::tasks::{TaskEvent, Tasks};
-use super::{cache, dead_workers, follow_primary, heartbeats, leader, switchover, volumes};
+use super::{dead_workers, follow_primary, leader, switchover, volumes};
 use crate::etcd::{Etcd, EtcdError, TlsFiles};
 use crate::notify;
 use crate::world::{RealWorld, World};
@@ -41,7 +41,7 @@ const BALANCER: &ComponentName = components::HAPROXY;
 const GUARD: &ComponentName = components::GUARD;
 
 /// Interval between updates of the status file, and between notifications to systemd.
-const STATUS_EVERY: Duration = Duration::from_secs(1);
+pub(super) const STATUS_EVERY: Duration = Duration::from_secs(1);
 
 /// Timeout for revoking the guard's own lease at the end.
 const REVOKE_MAX: Duration = Duration::from_secs(1);
@@ -65,7 +65,7 @@ pub async fn run(
         .map_err(|error| GuardError::Tls { why: crate::problem::chain(&error) })?;
     let surroundings = Surroundings {
         world: Arc::new(RealWorld),
-        port: Box::new(listen(&config).await?),
+        port: Box::new(listen(SocketAddrV4::new(config.address, config.echo_port)).await?),
         etcd: connect(&config)?,
         probes: Box::new(probes),
     };
@@ -94,18 +94,16 @@ pub(crate) async fn run_in(
         store: Arc::new(store(&config, etcd)),
         cloud: cloud(&config, Arc::clone(&world)),
         prober: Prober::new(&config, probes),
-        heartbeats: Heartbeats::new(config.node.clone()).into(),
-        clock: Stopwatch::start(),
+        monitor: Arc::new(Monitor::new(Arc::clone(&world), config.heartbeats())),
         world,
         config,
         sender,
     });
 
     let mut loops = JoinSet::new();
-    loops.spawn(serve(Arc::clone(&tasks), port));
+    loops.spawn(Arc::clone(&tasks.monitor).run(port));
     loops.spawn(switchover::watch(Arc::clone(&tasks)));
     loops.spawn(dead_workers::watch(Arc::clone(&tasks)));
-    loops.spawn(cache::watch(Arc::clone(&tasks)));
     loops.spawn(volumes::watch(Arc::clone(&tasks)));
     loops.spawn(leader::keep_apart(Arc::clone(&tasks)));
     loops.spawn(follow_primary::follow(Arc::clone(&tasks)));
@@ -195,20 +193,7 @@ async fn run_loop(
     }
 }
 
-/// Answers echoes and exchanges heartbeats. Never returns.
-async fn serve(tasks: Arc<Tasks>, port: Box<dyn Port>) {
-    let answering = async {
-        let receive = |from, bytes: &[u8]| heartbeats::receive(&tasks, from, bytes);
-        while let Err(error) = port.serve(&receive).await {
-            tracing::warn!(%error, "echo requests are not answered for a moment");
-            pause_for(STATUS_EVERY).await;
-        }
-    };
-    tokio::join!(answering, heartbeats::send(&tasks, &*port));
-}
-
-async fn listen(config: &Config) -> Result<UdpSocket, GuardError> {
-    let address = SocketAddrV4::new(config.address, config.echo_port);
+pub(super) async fn listen(address: SocketAddrV4) -> Result<UdpSocket, GuardError> {
     let bound = UdpSocket::bind(address).await;
     bound.map_err(|source| GuardError::Listen { address: address.to_string(), source })
 }

@@ -1,5 +1,8 @@
 //! Moves the primary away from a node whose network is bad, by Patroni's own switchover.
 //!
+//! The request is repeated after the fault has paused, so a network that keeps failing and
+//! recovering loses the primary in its first good moment.
+//!
 //! A flood of the public link looks the same, and may follow the primary. So nothing is switched
 //! off, and the primary moves once: the next time needs ten minutes without a bad network on it.
 //!
@@ -21,25 +24,35 @@ use crate::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
 /// How often a primary may step down in vain.
 const TRIES_MAX: usize = 3;
 const INTERVAL: Duration = Duration::from_secs(2);
-/// How long a network must have been bad for a switchover or an alert, in milliseconds.
-pub(super) const LASTING_MS: u64 = 10_000;
 
 /// Watches the primary's network. Never returns.
 pub(super) async fn watch(tasks: Arc<Tasks>) {
+    // The primary, if its network has been bad since it got that role. So one that a person has put
+    // on an unreliable node stays there until the next fault.
+    let mut affected = None;
     loop {
         pause_for(INTERVAL).await;
-        let bad = tasks.heartbeats().bad_networks(LASTING_MS);
-        if bad.is_empty() || bad.contains(&tasks.config.node) {
+        let bad = tasks.heartbeats().bad_networks();
+        let unreliable = tasks.heartbeats().unreliable();
+        if bad.is_empty() && unreliable.is_empty() {
+            affected = None;
+            continue;
+        }
+        if bad.contains(&tasks.config.node) {
             continue;
         }
 
         let Ok(reading) = tasks.store.read_cluster().await else { continue };
         let seen = reading.seen;
         let Some(primary) = seen.leader.map(|holder| holder.member) else { continue };
+        let is_affected = bad.contains(&primary) || affected.as_ref() == Some(&primary);
+        affected = is_affected.then(|| primary.clone());
+        if !is_affected || !unreliable.contains(&primary) || seen.paused || seen.maintenance {
+            continue;
+        }
+
         let ready = seen.sync.standbys.intersection(&seen.streaming).count();
-        let has_candidate =
-            ready > seen.sync.quorum as usize && !seen.sync.standbys.is_subset(&bad);
-        if !bad.contains(&primary) || !has_candidate || seen.paused || seen.maintenance {
+        if ready <= seen.sync.quorum as usize || seen.sync.standbys.is_subset(&bad) {
             continue;
         }
 

@@ -1,6 +1,6 @@
 //! Runs each of the guard's commands as a separate task that reports its result.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use camino::Utf8Path;
@@ -10,12 +10,12 @@ use ennead_guard::config::Config;
 use ennead_guard::fence::ReactionOrder;
 use ennead_guard::heartbeat::Heartbeats;
 use ennead_guard::{Event, LeaseId, Request};
-use ennead_host::clock::Stopwatch;
 use ennead_model::NodeName;
 use tokio::sync::mpsc::UnboundedSender;
 
 use super::cloud::Cloud;
 use super::cluster::{Elected, Reading};
+use super::heartbeats::Monitor;
 use super::reach::Prober;
 use super::reaction;
 use super::refuse;
@@ -49,19 +49,18 @@ pub(crate) struct Tasks {
     pub(crate) store: Arc<Store>,
     pub(crate) cloud: Cloud,
     pub(crate) prober: Prober,
-    pub(crate) clock: Stopwatch,
     pub(crate) sender: UnboundedSender<TaskEvent>,
-    pub(crate) heartbeats: Mutex<Heartbeats>,
+    pub(crate) monitor: Arc<Monitor>,
 }
 
 impl Tasks {
     pub(crate) fn heartbeats(&self) -> MutexGuard<'_, Heartbeats> {
-        self.heartbeats.lock().unwrap_or_else(PoisonError::into_inner)
+        self.monitor.heartbeats()
     }
 
     /// Returns the time of this process's monotonic clock in milliseconds.
     pub(crate) fn now_ms(&self) -> u64 {
-        u64::try_from(self.clock.elapsed().as_millis()).unwrap_or(u64::MAX)
+        self.monitor.now_ms()
     }
 
     /// Returns the time left until a moment on this process's clock.

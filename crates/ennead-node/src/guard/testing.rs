@@ -42,6 +42,7 @@ pub(crate) fn config(
         observers: guards.iter().chain(&["own"]).map(|node| (name(node), site())).collect(),
         balancers: std::collections::BTreeSet::new(),
         addresses: BTreeMap::new(),
+        other_addresses: BTreeMap::new(),
         balancer_socket: None,
         workers: BTreeMap::new(),
         refuses: false,

@@ -88,7 +88,7 @@ fn pairs_match_the_declarations() {
 }
 
 #[test]
-fn guards_reach_each_other_and_the_database_and_people_reach_gateways() {
+fn guards_reach_every_node_and_the_database_and_people_reach_gateways() {
     let text = TEXT.replace(r#"["haproxy"]"#, r#"["haproxy", "guard"]"#);
     let spec = parsed(&(text + "[components.vpn]\ngateways = [\"data-1\"]\n"));
     let all = all(&spec);
@@ -97,11 +97,11 @@ fn guards_reach_each_other_and_the_database_and_people_reach_gateways() {
         of.map(|pair| pair.target.to_string()).collect()
     };
 
-    let database = "10.1.0.11:2379/tcp 10.1.0.11:5432/tcp 10.1.0.11:8008/tcp 10.1.0.11:51819/udp \
-                    10.1.0.11:51820/udp 10.1.0.11:51821/udp";
+    let database = "10.1.0.11:2379/tcp 10.1.0.11:5432/tcp 10.1.0.11:7433/udp 10.1.0.11:8008/tcp \
+                    10.1.0.11:51819/udp 10.1.0.11:51820/udp 10.1.0.11:51821/udp";
     assert_eq!(allowed("edge-2", "data-1").join(" "), database);
     assert!(allowed("edge-2", "edge-1").contains(&"10.1.0.12:7433/udp".to_owned()));
-    assert!(!allowed("data-1", "edge-1").contains(&"10.1.0.12:7433/udp".to_owned()));
+    assert!(allowed("data-1", "edge-1").contains(&"10.1.0.12:7433/udp".to_owned()));
 }
 
 #[test]

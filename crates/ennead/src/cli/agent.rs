@@ -180,6 +180,11 @@ pub(crate) enum AgentCommand {
         #[arg(long, conflicts_with = "status")]
         replace_account: bool,
     },
+    /// Exchange heartbeats with the guards, on a node that has none
+    Heartbeats {
+        /// Configuration file
+        config: String,
+    },
     /// Run the guard, which fences a dead primary
     Guard {
         /// Configuration file
@@ -203,6 +208,7 @@ impl AgentCommand {
         matches!(
             self,
             Self::Guard { .. }
+                | Self::Heartbeats { .. }
                 | Self::Entry { .. }
                 | Self::Availability
                 | Self::Scripts
@@ -227,6 +233,7 @@ impl AgentCommand {
         matches!(
             self,
             Self::Guard { .. }
+                | Self::Heartbeats { .. }
                 | Self::Entry { .. }
                 | Self::Availability
                 | Self::Scripts

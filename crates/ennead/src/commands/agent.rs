@@ -88,15 +88,12 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Entry { config, replace_account, .. } => {
             run_entry(config, *replace_account).await?;
         }
+        AgentCommand::Heartbeats { config } => {
+            guard::send_heartbeats(config).await.or_exit(Exit::Internal)?;
+        }
         AgentCommand::Guard { status: true, .. } => guard_status()?,
-        AgentCommand::Guard { config, forget_acts: true, .. } => {
-            let config = guard::load(config).or_exit(Exit::Internal)?;
-            guard::reset_fence_count(&config).await.or_exit(Exit::Internal)?;
-        }
-        AgentCommand::Guard { config, hold: Some(seconds), .. } => {
-            let config = guard::load(config).or_exit(Exit::Internal)?;
-            guard::hold(&config, *seconds).await.or_exit(Exit::Internal)?;
-        }
+        AgentCommand::Guard { config, forget_acts: true, .. } => reset_fence_count(config).await?,
+        AgentCommand::Guard { config, hold: Some(seconds), .. } => hold(config, *seconds).await?,
         AgentCommand::Guard { config, .. } => run_guard(config).await?,
     }
     Ok(Exit::Done.into())
@@ -277,6 +274,16 @@ async fn run_guard(config: &Utf8Path) -> Result<(), CommandError> {
     guard::run(config, STATUS_PATH.into(), stop).await.or_exit(Exit::Internal)
 }
 
+async fn reset_fence_count(config: &Utf8Path) -> Result<(), CommandError> {
+    let config = guard::load(config).or_exit(Exit::Internal)?;
+    guard::reset_fence_count(&config).await.or_exit(Exit::Internal)
+}
+
+async fn hold(config: &Utf8Path, seconds: u32) -> Result<(), CommandError> {
+    let config = guard::load(config).or_exit(Exit::Internal)?;
+    guard::hold(&config, seconds).await.or_exit(Exit::Internal)
+}
+
 fn entry_status() -> Result<(), CommandError> {
     let status = entry::Status::read(Utf8Path::new(entry::STATUS_FILE), now());
     let status = status.or_exit(Exit::Internal)?;
@@ -287,10 +294,11 @@ fn guard_status() -> Result<(), CommandError> {
     let text = files::read_text(STATUS_PATH.into()).or_exit(Exit::Internal)?.unwrap_or_default();
     ui::line(text.trim());
 
-    if guard::Status::if_fresh(text.as_bytes(), now()).is_some() {
-        return Ok(());
-    }
-    let why = "the guard hangs or is dead; see `journalctl -u ennead-guard`";
+    let why = match guard::Status::if_fresh(text.as_bytes(), now()) {
+        Some(status) if status.is_without_guard => "no guard runs on this node",
+        Some(_) => return Ok(()),
+        None => "the guard hangs or is dead; see `journalctl -u ennead-guard`",
+    };
     Err(CommandError::new(Exit::Internal, why))
 }
 

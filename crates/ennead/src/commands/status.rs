@@ -34,6 +34,7 @@ const SUPPORT: &[&ComponentName] = &[
     components::ELASTICSEARCH,
     components::FIREWALL,
     components::GUARD,
+    components::HEARTBEATS,
     components::HOME,
     components::JOURNAL,
     components::KUBERNETES_ETCD,

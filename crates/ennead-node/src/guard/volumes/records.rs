@@ -40,8 +40,8 @@ impl Watch<'_> {
         worker: &NodeName,
         near: &BTreeSet<String>,
     ) -> Result<bool, String> {
-        // Its own guard is still heard, and a bad network cannot be told from a flood.
-        if self.tasks.heartbeats().bad_networks(0).contains(worker) {
+        // Its heartbeats still arrive, and a bad network cannot be told from a flood.
+        if self.tasks.heartbeats().bad_networks().contains(worker) {
             return Ok(false);
         }
 

@@ -83,7 +83,7 @@ impl State {
                 continue;
             }
             for &worker in &workers {
-                let passes = self.is_prompt(node, Way::Private(worker))
+                let passes = self.passes_check(node, Way::Private(worker))
                     && !self.has(worker, Fault::SilentApplications);
                 let server = self.haproxy(node).application.entry(worker).or_default();
                 server.check(passes, SILENT_APPLICATION_TICKS);

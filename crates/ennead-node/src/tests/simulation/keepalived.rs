@@ -6,7 +6,7 @@ use ennead_components::keepalived::YIELDS_PATH;
 use ennead_model::components;
 
 use super::layout::NodeId;
-use super::network::Fault;
+use super::network::{Fault, Size};
 use super::state::State;
 
 const CHECK_EVERY: Duration = Duration::from_secs(2);
@@ -53,7 +53,7 @@ impl State {
 
             for &peer in &all {
                 let is_near = self.layout.nodes[peer].site == self.layout.nodes[node].site;
-                if peer != node && is_near && self.arrives(node, peer) {
+                if peer != node && is_near && self.arrives(node, peer, Size::Small) {
                     // The first name has the highest priority.
                     let hearer = self.keepalived(peer);
                     hearer.heard_master_at = now;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use ennead_components::bypass::Settings;
 use ennead_components::components_of;
-use ennead_guard::config::Config as GuardConfig;
+use ennead_guard::config::{Config as GuardConfig, HeartbeatConfig};
 use ennead_model::reference::resolve_text;
 use ennead_model::{
     Catalogue, ComponentName, Node, NodeAction, Ref, RefKind, RefResolver, ResolveError,
@@ -39,6 +39,7 @@ pub(super) struct DeclaredNode {
     /// The files that its daemons read while they run, by path.
     pub(super) files: BTreeMap<String, String>,
     pub(super) guard: Option<GuardConfig>,
+    pub(super) heartbeats: Option<HeartbeatConfig>,
     pub(super) entry: Option<entry::Config>,
     /// The settings of `bypass` on a load balancer, and on a worker.
     pub(super) requests: Option<Arc<Settings>>,
@@ -83,6 +84,9 @@ impl Layout {
                 site: site_of(&node.site),
                 public: public_address(id),
                 guard: files.get("/etc/ennead/guard.toml").map(|it| toml::from_str(it).unwrap()),
+                heartbeats: files
+                    .get("/etc/ennead/heartbeats.json")
+                    .map(|it| serde_json::from_str(it).unwrap()),
                 entry: files.get("/etc/ennead/entry.toml").map(|it| toml::from_str(it).unwrap()),
                 requests: files.get("/etc/haproxy/bypass.json").map(parse_json),
                 calls: files.get("/etc/kubelet/bypass.json").map(parse_json),

@@ -127,6 +127,10 @@ impl Simulation {
             if let Some(config) = &declared.guard {
                 daemons.spawn(run_guard(world.clone(), config.clone()));
             }
+            if let Some(config) = &declared.heartbeats {
+                let (world, port) = (Arc::new(world.clone()), Box::new(world.clone()));
+                daemons.spawn(guard::send_heartbeats_in(world, port, config.clone()));
+            }
             if let Some(config) = &declared.entry {
                 daemons.spawn(run_entry(world.clone(), config.clone()));
             }

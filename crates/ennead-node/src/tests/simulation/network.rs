@@ -22,6 +22,10 @@ pub(super) enum Fault {
     Loss(u8),
     /// Its public link is full, and loses 70 % of all packets.
     Flood,
+    /// Its private network drops large packets.
+    SmallMtu,
+    /// Its private network is cut for 20 s in every 40.
+    Flapping,
     StalledDisk,
     FrozenHaproxy,
     /// Its applications answer no check.
@@ -40,12 +44,25 @@ pub(super) enum Way {
     Internet,
 }
 
+/// Whether packets are larger than [`SMALL_BYTES_MAX`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Size {
+    Small,
+    Large,
+}
+
+/// What a link with a wrong MTU still carries.
+pub(super) const SMALL_BYTES_MAX: usize = 1200;
+
 /// A request is in time if one of this many tries gets through. TCP needs 1.4 s for four.
 const PROMPT_TRIES: u32 = 4;
 
 impl State {
     pub(super) fn cause(&mut self, node: NodeId, fault: Fault) {
         self.note_of(node, &format!("FAULT {fault:?}"));
+        if fault == Fault::Flapping {
+            self.nodes[node].flaps_since = self.now;
+        }
         match fault {
             Fault::PowerLoss => self.stop(node, Power::Off),
             Fault::Hang if self.runs(node) => self.stop(node, Power::Hung),
@@ -62,6 +79,7 @@ impl State {
     pub(super) fn repair(&mut self) {
         self.note("REPAIR");
         self.cut_off_site = None;
+        self.has_small_tunnels = false;
         for node in 0..self.nodes.len() {
             self.nodes[node].faults.clear();
             if self.nodes[node].power == Power::Hung {
@@ -94,7 +112,7 @@ impl State {
     }
 
     /// Returns the share of the packets from one node to another that arrive.
-    fn share(&self, from: NodeId, to: NodeId, is_public: bool) -> f64 {
+    fn share(&self, from: NodeId, to: NodeId, is_public: bool, size: Size) -> f64 {
         if !self.runs(from) || !self.runs(to) {
             return 0.0;
         }
@@ -107,6 +125,9 @@ impl State {
         if is_far && self.cut_off_site.is_some_and(|site| sites.contains(&site)) {
             return 0.0;
         }
+        if is_far && self.has_small_tunnels && size == Size::Large {
+            return 0.0;
+        }
 
         let is_public = is_public || is_far;
         let mut share = 1.0;
@@ -114,6 +135,8 @@ impl State {
             for fault in &self.nodes[node].faults {
                 share *= match fault {
                     Fault::PrivateCut if !is_public => 0.0,
+                    Fault::Flapping if !is_public && self.is_flapping_down(node) => 0.0,
+                    Fault::SmallMtu if !is_public && size == Size::Large => 0.0,
                     Fault::PublicCut if is_public => 0.0,
                     Fault::Flood if is_public => 0.3,
                     Fault::OneWay if node == to => 0.0,
@@ -125,11 +148,17 @@ impl State {
         share
     }
 
+    fn is_flapping_down(&self, node: NodeId) -> bool {
+        self.now.saturating_sub(self.nodes[node].flaps_since).as_secs() % 40 < 20
+    }
+
     /// Returns the share of the packets that arrive and are answered.
-    fn share_answered(&self, from: NodeId, way: Way) -> f64 {
+    fn share_answered(&self, from: NodeId, way: Way, size: Size) -> f64 {
         match way {
-            Way::Private(to) => self.share(from, to, false) * self.share(to, from, false),
-            Way::Public(to) => self.share(from, to, true) * self.share(to, from, true),
+            Way::Private(to) => {
+                self.share(from, to, false, size) * self.share(to, from, false, size)
+            }
+            Way::Public(to) => self.share(from, to, true, size) * self.share(to, from, true, size),
             Way::Internet if !self.runs(from) || self.has(from, Fault::PublicCut) => 0.0,
             Way::Internet if self.has(from, Fault::Flood) => 0.3 * 0.3,
             Way::Internet => 1.0,
@@ -141,23 +170,28 @@ impl State {
     }
 
     /// Returns whether one datagram reaches a node's private address.
-    pub(super) fn arrives(&mut self, from: NodeId, to: NodeId) -> bool {
-        self.happens(self.share(from, to, false))
+    pub(super) fn arrives(&mut self, from: NodeId, to: NodeId, size: Size) -> bool {
+        self.happens(self.share(from, to, false, size))
     }
 
     /// Returns whether one packet arrives, and its answer too.
-    pub(super) fn is_answered(&mut self, from: NodeId, way: Way) -> bool {
-        self.happens(self.share_answered(from, way))
+    pub(super) fn is_answered(&mut self, from: NodeId, way: Way, size: Size) -> bool {
+        self.happens(self.share_answered(from, way, size))
     }
 
     /// Returns whether a request over TCP is answered within about two seconds.
     pub(super) fn is_prompt(&mut self, from: NodeId, way: Way) -> bool {
-        (0..PROMPT_TRIES).any(|_| self.is_answered(from, way))
+        (0..PROMPT_TRIES).any(|_| self.is_answered(from, way, Size::Large))
+    }
+
+    /// The same for a health check without TLS, whose packets are small.
+    pub(super) fn passes_check(&mut self, from: NodeId, way: Way) -> bool {
+        (0..PROMPT_TRIES).any(|_| self.is_answered(from, way, Size::Small))
     }
 
     /// Returns whether a lasting TCP connection between two nodes works. It outlasts some loss.
     pub(super) fn are_linked(&self, one: NodeId, other: NodeId) -> bool {
-        self.share_answered(one, Way::Private(other)) > 0.2
+        self.share_answered(one, Way::Private(other), Size::Large) > 0.2
     }
 
     pub(super) fn delay(&self, from: NodeId, way: Way) -> Duration {

@@ -18,7 +18,7 @@ use jiff::Timestamp;
 use secrecy::{ExposeSecret as _, SecretString};
 
 use super::layout::{CLOUD_HOST, NodeId};
-use super::network::{Fault, Way};
+use super::network::{Fault, SMALL_BYTES_MAX, Size, Way};
 use super::state::State;
 use super::{Platform, TICK, cloud};
 use crate::entry::token_proxy;
@@ -54,12 +54,12 @@ impl NodeWorld {
     }
 
     /// Waits until a packet is answered, and repeats it like TCP.
-    async fn send(&self, way: Way, mut resend_after: Duration) {
+    async fn send(&self, way: Way, size: Size, mut resend_after: Duration) {
         loop {
             let delay = {
                 let mut state = self.state();
                 let is_this_boot = state.nodes[self.node].boot == self.boot;
-                let is_answered = is_this_boot && state.is_answered(self.node, way);
+                let is_answered = is_this_boot && state.is_answered(self.node, way, size);
                 is_answered.then(|| state.delay(self.node, way))
             };
             match delay {
@@ -72,12 +72,12 @@ impl NodeWorld {
     }
 
     pub(super) async fn open(&self, way: Way) {
-        self.send(way, RECONNECT_AFTER).await;
+        self.send(way, Size::Small, RECONNECT_AFTER).await;
     }
 
-    /// Makes one round trip over an open connection.
+    /// Makes one round trip over an open connection, with large packets.
     pub(super) async fn exchange(&self, way: Way) {
-        self.send(way, RESEND_AFTER).await;
+        self.send(way, Size::Large, RESEND_AFTER).await;
     }
 
     /// Opens a connection, and returns the way to its other end, and the node there.
@@ -194,7 +194,7 @@ impl Network for NodeWorld {
     /// Only the public HAProxy gets such requests.
     async fn request(&self, to: SocketAddrV4, _request: &str) -> io::Result<String> {
         let (way, other) = self.open_to(*to.ip()).await;
-        self.exchange(way).await;
+        self.send(way, Size::Small, RESEND_AFTER).await;
         if self.state().has(other, Fault::FrozenHaproxy) {
             return std::future::pending().await;
         }
@@ -205,7 +205,7 @@ impl Network for NodeWorld {
     /// Only a worker's list of volumes is downloaded.
     async fn download(&self, from: SocketAddrV4) -> io::Result<Vec<u8>> {
         let (way, worker) = self.open_to(*from.ip()).await;
-        self.exchange(way).await;
+        self.send(way, Size::Small, RESEND_AFTER).await;
         Ok(serde_json::to_vec(&self.state().cloud.volumes_at(worker))?)
     }
 
@@ -218,7 +218,7 @@ impl Network for NodeWorld {
 
     fn ping(&self, _own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Ping> {
         let (world, way) = (self.clone(), Way::Private(self.platform.layout.at(other).unwrap()));
-        Ok(Box::new(move || usize::from(world.state().is_answered(world.node, way))))
+        Ok(Box::new(move || usize::from(world.state().is_answered(world.node, way, Size::Small))))
     }
 
     async fn list_services(&self, _login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError> {
@@ -268,8 +268,9 @@ impl Port for NodeWorld {
         let from = SocketAddr::from((layout.nodes[self.node].node.address, to.port()));
         let receiver = layout.at(*to.ip()).unwrap();
 
+        let size = if bytes.len() > SMALL_BYTES_MAX { Size::Large } else { Size::Small };
         let mut state = self.state();
-        if state.arrives(self.node, receiver)
+        if state.arrives(self.node, receiver, size)
             && let Some(guard) = &state.nodes[receiver].memory.guard
         {
             // Its guard may have ended.
@@ -296,7 +297,7 @@ impl Probes for NodeWorld {
             let mut state = self.state();
             let guard = state.nodes[other].memory.guard.as_ref();
             guard.is_some_and(|it| !it.is_closed())
-                && state.is_answered(self.node, Way::Private(other))
+                && state.is_answered(self.node, Way::Private(other), Size::Small)
         };
         if is_answered { true } else { std::future::pending().await }
     }

@@ -31,6 +31,8 @@ pub(super) struct NodeState {
     /// Counts its boots, so that the tasks of an earlier one have no effect.
     pub(super) boot: u32,
     pub(super) faults: Vec<Fault>,
+    /// When [`Fault::Flapping`] has begun.
+    pub(super) flaps_since: Duration,
     /// When Kubernetes has last heard of it.
     pub(super) reported_at: Duration,
     pub(super) memory: Memory,
@@ -45,7 +47,7 @@ pub(super) struct Memory {
     pub(super) addresses: Vec<Ipv4Addr>,
     /// Those on which it resets users' connections, and until when.
     pub(super) closed: (Vec<Ipv4Addr>, Duration),
-    /// Takes the datagrams for its guard.
+    /// Takes the datagrams for its guard, or for the daemon that sends its heartbeats.
     pub(super) guard: Option<UnboundedSender<(SocketAddr, Vec<u8>)>>,
     /// The workers that get its pods' calls, if `bypass` has chosen some.
     pub(super) detours: Vec<NodeId>,
@@ -61,6 +63,8 @@ pub(super) struct State {
     pub(super) nodes: Vec<NodeState>,
     /// A site that reaches no other one.
     pub(super) cut_off_site: Option<usize>,
+    /// Whether large packets are lost between the sites.
+    pub(super) has_small_tunnels: bool,
     pub(super) etcd: etcd::Cluster,
     pub(super) database: patroni::Cluster,
     pub(super) cloud: cloud::Cloud,
@@ -77,6 +81,7 @@ impl State {
             power: Power::Running,
             boot: 1,
             faults: Vec::new(),
+            flaps_since: Duration::ZERO,
             reported_at: Duration::ZERO,
             memory: Memory::default(),
         };
@@ -86,6 +91,7 @@ impl State {
             random: StdRng::seed_from_u64(seed),
             nodes: layout.nodes.iter().map(node).collect(),
             cut_off_site: None,
+            has_small_tunnels: false,
             etcd: etcd::Cluster::new(layout),
             database: patroni::Cluster::new(layout),
             cloud: cloud::Cloud::new(layout),

@@ -14,7 +14,7 @@ use rand::{Rng as _, SeedableRng as _};
 use super::super::network::Fault;
 use super::{Layout, NodeId, Simulation, seconds};
 
-const FAULTS: [Fault; 9] = [
+const FAULTS: [Fault; 11] = [
     Fault::PowerLoss,
     Fault::Hang,
     Fault::PrivateCut,
@@ -22,6 +22,8 @@ const FAULTS: [Fault; 9] = [
     Fault::OneWay,
     Fault::Loss(20),
     Fault::Flood,
+    Fault::SmallMtu,
+    Fault::Flapping,
     Fault::StalledDisk,
     Fault::FrozenHaproxy,
 ];
@@ -30,29 +32,41 @@ const FAULTS: [Fault; 9] = [
 const OUTAGE_MAX: Duration = Duration::from_mins(1);
 /// A case ends when nothing has happened for this long.
 const CALM: Duration = Duration::from_secs(25);
+/// A network that flaps is calm in between, so its case goes on until it has been cut again.
+const UNTIL_THIRD_CUT: Duration = Duration::from_secs(65);
 const PAIRS_PER_PRESET: usize = 5;
 /// The requests to the cloud that are reserved for fences.
 const RESERVE: u64 = 360;
 
 /// The beginnings of the names of cases whose visitors wait for a person, and the words with which
-/// `limits.md` or `known-issues.md` says so.
-const LIMITS: [(&[&str], &str); 7] = [
+/// `limits.md` says so.
+const LIMITS: [(&[&str], &str); 6] = [
     (&["staging:"], "the one without failover"),
     (
         &["default: SiteLoss ash", "any-two: SiteLoss ash", "compact: SiteLoss ash"],
         "the loss of the one with etcd's majority",
     ),
     (
-        &["europe: PrivateCut crm-ctrl-nbg-1", "europe: PrivateCut crm-app-nbg-1"],
-        "only with three guards in its site",
+        &[
+            "europe: PrivateCut crm-ctrl-nbg-1",
+            "europe: PrivateCut crm-app-nbg-1",
+            "europe: SmallMtu crm-ctrl-nbg-1",
+            "europe: SmallMtu crm-app-nbg-1",
+            "europe: Flapping crm-ctrl-nbg-1",
+            "europe: Flapping crm-app-nbg-1",
+        ],
+        "only with two other guards in its site",
     ),
-    (&["any-two: Loss(20) crm-ctrl", "any-two: Flood crm-ctrl"], "waits for both replicas"),
+    (
+        &[
+            "any-two: Loss(20) crm-ctrl",
+            "any-two: Flood crm-ctrl",
+            "any-two: Flapping crm-ctrl-ash-2",
+        ],
+        "waits for both replicas",
+    ),
     (&["seed: StalledDisk seed-1", "seed: Loss(20) seed-1"], "Without guards"),
     (&["europe: Loss(20) crm-ctrl-nbg-1"], "and its site another load balancer"),
-    (
-        &["default: PrivateCut crm-app-ash-1", "any-two: PrivateCut crm-app-ash-1"],
-        "A worker without a guard",
-    ),
 ];
 
 #[derive(Debug, Clone, Copy)]
@@ -140,11 +154,23 @@ async fn cause(simulation: &mut Simulation, case: &Case) {
     }
 }
 
+fn may_power_off(case: &Case) -> bool {
+    match case.events[..] {
+        [Event::Node(_, Fault::SmallMtu)] => false,
+        // In a single site, a server without its private network looks dead to all guards.
+        [Event::Node(_, Fault::Flapping)] => case.layout.spec.fleet.sites.len() == 1,
+        _ => !case.events.iter().all(|event| matches!(event, Event::Node(_, Fault::Flood))),
+    }
+}
+
 /// Returns what has gone wrong, and the seed with the timeline.
 async fn run(case: &Case) -> (Vec<String>, String) {
     let mut simulation = Simulation::start(case.layout.clone(), case.seed).await;
     cause(&mut simulation, case).await;
     let mut since = simulation.now();
+    if matches!(case.events[..], [Event::Node(_, Fault::Flapping)]) {
+        simulation.run_for(UNTIL_THIRD_CUT).await;
+    }
     simulation.run_until_calm(CALM, OUTAGE_MAX + CALM).await;
 
     // These may stop the platform, but then it must recover by itself after the repair.
@@ -165,9 +191,8 @@ async fn run(case: &Case) -> (Vec<String>, String) {
         if state.moves.iter().any(|at| *at > since + OUTAGE_MAX) {
             wrong.push("an address or the primary still moves after a minute".to_owned());
         }
-        let is_flood = |event: &Event| matches!(event, Event::Node(_, Fault::Flood));
-        if case.events.iter().all(is_flood) && !state.cloud.fenced.is_empty() {
-            wrong.push("a flood has switched a server off".to_owned());
+        if !may_power_off(case) && !state.cloud.fenced.is_empty() {
+            wrong.push("a server was switched off".to_owned());
         }
         if state.cloud.lowest_budget < RESERVE {
             wrong.push("the reserve of requests to the cloud was used".to_owned());
@@ -211,15 +236,14 @@ fn every_preset_meets_every_fault() {
     });
 
     let failures = failures.into_inner().unwrap();
-    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    assert!(failures.is_empty(), "\n{}", failures.join("\n\n"));
 }
 
 #[test]
 fn the_documentation_names_each_limit() {
     let limits = include_str!("../../../../../../docs/reference/limits.md");
-    let bugs = include_str!("../../../../../../docs/reference/known-issues.md");
     for (_, words) in LIMITS {
-        assert!(limits.contains(words) || bugs.contains(words), "no page says {words:?}");
+        assert!(limits.contains(words), "limits.md does not say {words:?}");
     }
 }
 

@@ -1,9 +1,13 @@
 //! What the platform must do in the simulation.
 
+mod half_dead;
 mod matrix;
 mod stories;
 
 use std::time::Duration;
+
+use ennead_guard::status::{Faults, STATUS_PATH};
+use jiff::Timestamp;
 
 use super::Simulation;
 use super::layout::{Layout, NodeId};
@@ -46,6 +50,13 @@ impl Simulation {
                 return;
             }
         }
+    }
+
+    /// Returns the faults in a node's status file.
+    fn faults_seen_by(&self, node: NodeId) -> Faults {
+        let state = self.state();
+        let file = &state.nodes[node].memory.files[STATUS_PATH];
+        Faults::in_file(file.as_bytes(), Timestamp::UNIX_EPOCH + state.now)
     }
 
     fn has_noted(&self, text: &str) -> bool {

@@ -1,4 +1,4 @@
-//! Single faults that once went wrong. `docs/reference/simulation.md` lists them.
+//! Single faults that once went wrong. `docs/reference/failover-bugs.md` lists them.
 
 use super::super::network::Fault;
 use super::{Layout, Simulation, seconds};
