@@ -71,6 +71,18 @@ pub enum WorldFault {
         #[arg(long, value_enum)]
         side: Side,
     },
+    /// Drop the large packets of an interface, as a wrong MTU does
+    Mtu {
+        /// Servers, locations or network zones
+        #[arg(long, required = true, value_delimiter = ',')]
+        servers: Vec<String>,
+        /// Interfaces that drop them
+        #[arg(long, value_enum)]
+        side: Side,
+        /// Largest packet that passes
+        #[arg(long)]
+        bytes: u16,
+    },
     /// Drop some packets of the public interface, as a flood does
     Saturate {
         /// Servers, locations or network zones
@@ -124,7 +136,7 @@ pub enum WorldFault {
 impl WorldFault {
     /// Returns whether [`WorldFault`] has a kind with this name.
     pub fn is_kind(kind: &str) -> bool {
-        let all = "partition loss delay cut saturate freeze dead_host migrate full_disk \
+        let all = "partition loss delay cut mtu saturate freeze dead_host migrate full_disk \
                    stalled_disk slow_disk";
         all.split(' ').any(|known| known == kind)
     }
@@ -168,6 +180,7 @@ impl WorldFault {
             | Self::Loss { from, to, .. }
             | Self::Delay { from, to, .. } => vec![from, to],
             Self::Cut { servers, .. }
+            | Self::Mtu { servers, .. }
             | Self::Freeze { servers }
             | Self::DeadHost { servers }
             | Self::Migrate { servers }
@@ -203,6 +216,9 @@ impl WorldFault {
                     .collect()
             }
             Self::Cut { side, .. } => vec![Harm::Cut { servers, side: *side }],
+            Self::Mtu { side, bytes, .. } => {
+                vec![Harm::Mtu { servers, side: *side, bytes: *bytes }]
+            }
             Self::Freeze { .. } => vec![Harm::Freeze { servers }],
             Self::DeadHost { .. } | Self::Migrate { .. } => vec![
                 Harm::Cut { servers: servers.clone(), side: Side::Public },

@@ -104,6 +104,8 @@ pub enum LabFault {
     Loss { from: Vec<String>, to: Vec<String>, one_way: bool, percent: u8 },
     /// The `public` or the `private` interface carries nothing.
     Cut { servers: Vec<String>, side: &'static str },
+    /// That interface drops the packets that are larger than this.
+    Mtu { servers: Vec<String>, side: &'static str, bytes: u16 },
     /// Writes to the servers' disks hang. A power cycle ends the fault.
     StalledDisk { servers: Vec<String> },
     /// The cloud's API does not answer requests from servers. It still answers the operator.
@@ -122,6 +124,7 @@ impl fmt::Display for LabFault {
             Self::Cut { servers, side } => {
                 write!(f, "cut the {side} side of {}", servers.join(", "))
             }
+            Self::Mtu { servers, .. } => write!(f, "drop large packets of {}", servers.join(", ")),
             Self::StalledDisk { servers } => write!(f, "stall the disk of {}", servers.join(", ")),
             Self::Unreachable => f.write_str("block the servers' access to the cloud's API"),
         }

@@ -54,6 +54,15 @@ pub enum Harm {
         /// The interfaces.
         side: Side,
     },
+    /// An interface drops larger packets, and tells nobody.
+    Mtu {
+        /// The servers.
+        servers: Vec<u64>,
+        /// The interfaces.
+        side: Side,
+        /// The largest packet that passes, with IP's header.
+        bytes: u16,
+    },
     /// The public interfaces lose packets, whoever is at the other end.
     Saturate {
         /// The servers.

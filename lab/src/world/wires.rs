@@ -148,11 +148,14 @@ impl Plan<'_> {
         all
     }
 
-    /// Returns the rules for cut and saturated interfaces. `link` selects the direction.
+    /// Returns the rules for the faults of interfaces. `link` selects the direction.
     fn drops(&self, link: &str) -> Vec<String> {
         let rule = |harm: &Harm| {
-            let (servers, chance) = match harm {
+            let (servers, which) = match harm {
                 Harm::Cut { servers, side } if *side == self.side => (servers, String::new()),
+                Harm::Mtu { servers, side, bytes } if *side == self.side => {
+                    (servers, format!("meta length > {bytes} "))
+                }
                 // From 1 to 100, because nft refuses a bound above the largest number.
                 Harm::Saturate { servers, percent } if self.side == Side::Public => {
                     (servers, format!("numgen random mod 100 offset 1 <= {percent} "))
@@ -161,7 +164,7 @@ impl Plan<'_> {
             };
             let names: Vec<String> =
                 servers.iter().map(|server| format!("\"{}\"", router_link(*server))).collect();
-            (!names.is_empty()).then(|| format!("{link} {{ {} }} {chance}drop", names.join(", ")))
+            (!names.is_empty()).then(|| format!("{link} {{ {} }} {which}drop", names.join(", ")))
         };
         self.harm.iter().filter_map(rule).collect()
     }

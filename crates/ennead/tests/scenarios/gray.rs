@@ -19,7 +19,15 @@ pub(super) fn checks() -> Checks {
     let mut checks = begin();
     checks.require("an application is deployed", deploy);
 
+    let mtu = "gray-failure --app visits --fault mtu";
+    checks.around_drill("the primary's private side drops large packets", mtu, |lab, drill| {
+        wait_until("the primaries are at home", || are_at_home(lab));
+        assert!(drill().out.contains("no server"), "a server has lost power");
+        assert!(lab.run("alerts").out.contains("MtuTooSmall"));
+    });
+    checks.run("the home worker is cut off, while it has no guard", cut_off_a_worker);
     for (name, arguments) in [
+        ("the primary's private side flaps", "gray-failure --app visits --fault flapping"),
         ("the holder's HAProxy is frozen", "gray-failure --app visits --fault frozen-haproxy"),
         ("the primary's private side is cut", "gray-failure --app visits --fault private-cut"),
         ("the primary's public side is cut", "gray-failure --app visits --fault public-cut"),
@@ -58,10 +66,6 @@ pub(super) fn checks() -> Checks {
         lab.drill(&format!("gray-failure --app visits --fault stalled-disk --node {replica}"));
         assert_eq!(lab.primary(), primary);
     });
-    checks.drill(
-        "the home worker is cut off",
-        "gray-failure --app visits --fault private-cut --node crm-app-ash-1",
-    );
     checks.run("a saturated public link powers nothing off", saturate);
     checks.run("a site without tunnels closes", |lab| {
         let on_both = |script: &str| [AWAY, "crm-app-hil-1"].map(|node| lab.on_ok(node, script));
@@ -112,6 +116,30 @@ fn primary_on_holder(lab: &TestLab) -> [&'static str; 2] {
         wait_until("the platform is healthy", || lab.status()["healthy"] == true);
     }
     nodes
+}
+
+/// As on the nine servers, where no worker has a guard.
+fn cut_off_a_worker(lab: &TestLab) {
+    let (worker, spec) = ("crm-app-ash-1", lab.place.spec());
+    let runs = |unit: &str| {
+        lab.on_ok(worker, &format!("systemctl is-active {unit} || true")).trim() == "active"
+    };
+    lab.place.put(
+        "ennead.toml",
+        &spec.replace(r#""crm-app-hil-1", "crm-app-ash-1"]"#, r#""crm-app-hil-1"]"#),
+    );
+    lab.expect_up();
+    assert!(runs("ennead-heartbeats") && !runs("ennead-guard"));
+
+    // The daemons have restarted, and are quiet at first.
+    std::thread::sleep(Duration::from_secs(15));
+    lab.drill(&format!("gray-failure --app visits --fault private-cut --node {worker}"));
+    let seen = lab.on_ok(AWAY, "ennead node guard --status");
+    assert!(seen.contains(&format!(r#"["{worker}","network"]"#)), "{seen}");
+
+    lab.put_spec_back(&spec);
+    lab.expect_up();
+    assert!(runs("ennead-guard") && !runs("ennead-heartbeats"));
 }
 
 fn saturate(lab: &TestLab) {

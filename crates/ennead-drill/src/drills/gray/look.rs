@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use ennead_host::Command;
 use ennead_host::clock::wait_until;
-use ennead_model::{Node, NodeName, components};
+use ennead_model::{Node, NodeName, Role, components};
 use ennead_platform::alerts::{Alert, firing};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use super::fault::Gray;
 use crate::Platform as _;
 use crate::frame::healthy;
-use crate::steady::steady;
+use crate::steady::{POSTGRES, steady};
 use crate::traffic::client::SERVED_MAX;
 use crate::waiting::observe_until;
 
@@ -56,6 +56,28 @@ pub(super) async fn worst_node(session: &Session, fault: Gray) -> Result<NodeNam
 
     let hits_entry = matches!(fault, Gray::PublicCut | Gray::FrozenHaproxy);
     Ok(if hits_entry { holder.name.clone() } else { state.primary })
+}
+
+/// Fails if a node runs the database's primary.
+pub(super) async fn require_replica(
+    session: &Session,
+    node: &NodeName,
+) -> Result<(), CommandError> {
+    let nodes: Vec<&Node> =
+        session.spec().fleet.running(POSTGRES).filter(|it| it.name == *node).collect();
+    if nodes.is_empty() {
+        return Ok(());
+    }
+
+    let waiting = observe_until(session, &nodes, SERVED_MAX, PAUSE, |inventory| {
+        let role = inventory.observation(node.as_str(), POSTGRES).and_then(|it| it.role.as_ref());
+        role.map(Role::leads).ok_or_else(|| format!("{node} does not report its role"))
+    });
+    let leads = tell_while("looking for the primary", Box::pin(waiting)).await;
+    if leads.or_exit(Exit::DrillFailed)? {
+        return Err(CommandError::new(Exit::DrillFailed, format!("{node} is still the primary")));
+    }
+    Ok(())
 }
 
 /// Returns when each node's first process has started. The cloud may show a fenced server as off

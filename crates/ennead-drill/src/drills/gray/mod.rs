@@ -28,8 +28,6 @@ use crate::traffic::users::{Page, Users, VISITS};
 use crate::verdict::judge;
 use crate::{Drill, Measured};
 
-/// Users may notice nothing until a lease ends or a guard acts, so a fault outlasts both.
-const FAULT_MIN: Duration = Duration::from_secs(30);
 /// More than all waits for one fault together.
 const WRITING_MAX: Duration = Duration::from_mins(30);
 
@@ -196,7 +194,7 @@ impl Trial<'_> {
     ) {
         let served = async {
             let alert = Box::pin(look::alert(self.session, fault, node, now()));
-            let lasting = futures::future::join(alert, pause_for(FAULT_MIN));
+            let lasting = futures::future::join(alert, pause_for(fault.lasts()));
             row.alert = tell_while("waiting for reactions and an alert", lasting).await.0;
             writer.written().await?;
             client.served_since(client.clock.elapsed()).await
@@ -212,5 +210,11 @@ impl Trial<'_> {
             Some(Ok(())) => (worst > self.limit)
                 .then(|| format!("users suffered for more than {} s", self.limit.as_secs())),
         });
+
+        // A network that flaps serves users between its cuts, but the fault is not over then.
+        if fault == Gray::Flapping && !self.cancel.is_cancelled() {
+            let replica = Box::pin(look::require_replica(self.session, node)).await;
+            row.reasons.extend(replica.err().map(|error| error.message));
+        }
     }
 }
