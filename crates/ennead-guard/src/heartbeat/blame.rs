@@ -20,7 +20,7 @@ const QUIET_MS: u64 = 60_000;
 #[serde(rename_all = "snake_case")]
 pub(super) enum Link {
     Good,
-    /// Too good to blame a node, and too bad to prove that the others reach each other well.
+    /// Too good to blame a node, and too bad to prove that another link's loss has its own cause.
     Doubtful,
     Lossy,
     Silent,
@@ -35,9 +35,9 @@ pub(super) struct Report<'a> {
 }
 
 impl Report<'_> {
-    /// TCP hangs on a link that drops large packets, so that is no better than a lossy one.
+    /// TCP hangs on a link that drops large packets, so that is no better than a silent one.
     fn quality(&self) -> Link {
-        if self.drops_large { self.link.max(Link::Lossy) } else { self.link }
+        if self.drops_large { Link::Silent } else { self.link }
     }
 }
 
@@ -83,16 +83,22 @@ fn is_to_blame(node: &NodeName, links: &Links<'_>) -> bool {
         }
     }
 
-    let mut bad = 0;
-    for (&(from, _), link) in links.iter().filter(|((_, to), _)| others.contains(to)) {
-        if others.contains(from) && *link != Link::Good {
-            return false;
-        }
-        if from == node && *link >= Link::Lossy {
-            bad += 1;
+    let (mut own, mut worst_of_others) = (Vec::new(), Link::Good);
+    for (&(from, _), &link) in links.iter().filter(|((_, to), _)| others.contains(to)) {
+        if from == node {
+            own.push(link);
+        } else if others.contains(from) {
+            worst_of_others = worst_of_others.max(link);
         }
     }
-    bad >= 2
+
+    // The internet between sites loses a few packets. That may explain more loss, but not silence.
+    let bad = match worst_of_others {
+        Link::Good => Link::Lossy,
+        Link::Doubtful => Link::Silent,
+        Link::Lossy | Link::Silent => return false,
+    };
+    own.iter().filter(|link| **link >= bad).count() >= 2
 }
 
 /// The periods in which the links have pointed to one node.

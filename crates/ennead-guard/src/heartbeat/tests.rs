@@ -98,6 +98,19 @@ fn a_second_fault_does_not_hide_the_first() {
 }
 
 #[test]
+fn light_loss_between_the_sites_does_not_hide_a_cut() {
+    for node in [0, WORKER] {
+        let is_hit = |from, to| from == node || to == node;
+        let loss = |from, to, _| if is_far(from, to) { 2 } else { percent(is_hit(from, to), 100) };
+        assert_eq!(judge(loss), [[node], [node]]);
+    }
+    for loss in 2..10 {
+        let [unreliable, _] = judge(|from, to, _| percent(is_far(from, to), loss));
+        assert!(unreliable.is_empty(), "{loss} % alone");
+    }
+}
+
+#[test]
 fn nobody_is_blamed_for_a_death_a_partition_a_short_cut_or_loss_everywhere() {
     let nobody = <[Vec<usize>; 2]>::default();
     assert_eq!(judge(|from, to, _| percent(from == 0 || to == 0, 100)), nobody);
