@@ -2,7 +2,9 @@
 //!
 //! The figures come from complete runs of the binary. No test depends on them.
 
-use crate::{bench_app, bench_deploy, bench_distance, bench_failover, bench_realtime, bench_size};
+use crate::{
+    bench_app, bench_deploy, bench_distance, bench_failover, bench_idle, bench_realtime, bench_size,
+};
 
 /// What `cargo xtask bench` measures.
 #[derive(clap::Subcommand)]
@@ -15,6 +17,8 @@ pub(crate) enum Bench {
     Deploy(bench_deploy::Options),
     /// How long the CRM's pages take through each site, with and without the distance between them
     Distance(bench_distance::Options),
+    /// How much CPU time an idle platform uses, and how often its services are asked
+    Idle(bench_idle::Options),
     /// How much memory 10,000 Realtime sockets use, and how long a change takes to reach 1,000 of
     /// them
     Realtime,
@@ -28,6 +32,7 @@ pub(crate) fn run(bench: &Bench) -> anyhow::Result<()> {
         Bench::App => bench_app::run(),
         Bench::Deploy(options) => bench_deploy::run(options),
         Bench::Distance(options) => bench_distance::run(options),
+        Bench::Idle(options) => bench_idle::run(options),
         Bench::Realtime => bench_realtime::run(),
         Bench::Size(options) => bench_size::run(options),
     }

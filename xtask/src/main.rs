@@ -12,6 +12,7 @@ mod bench_app;
 mod bench_deploy;
 mod bench_distance;
 mod bench_failover;
+mod bench_idle;
 mod bench_realtime;
 mod bench_size;
 mod machine;
