@@ -311,7 +311,7 @@ const OFFERED: &[(&str, &str)] = &[
                   WalLimits add_software confined confined_with data_directory query query_in \
                   request shares"),
     ("pgbouncer", "Renewal memory_mib"),
-    ("haproxy", "CUT_SESSIONS DIRECT_PORT PODS_PATH PUBLIC_PATH PUBLIC_SOCKET \
+    ("haproxy", "CUT_SESSIONS DIRECT_PORT PAUSE_CHECKS PODS_PATH PUBLIC_PATH PUBLIC_SOCKET \
                  PUBLIC_STATUS_PORT PUBLIC_UNIT READ_PORT SOCKET STEER_READS WRITE_PORT \
                  entries gate public_names route_ports"),
     ("pooler", "PLAIN_PORT PLAIN_READ_PORT PORT READ_SESSIONS_PORT SESSIONS_PORT host"),

@@ -4,7 +4,7 @@ use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use crate::action::{directory, file, secret_file, tcp, unit, unit_off};
-use crate::haproxy::CUT_SESSIONS;
+use crate::haproxy::{CUT_SESSIONS, PAUSE_CHECKS};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
 use crate::valkey::{self, Cache};
@@ -14,6 +14,7 @@ const USER: &str = "ennead-cache-proxy";
 const UNIT: &str = "ennead-cache-proxy.service";
 const DIRECTORY: &str = "/etc/ennead-cache-proxy";
 const CONFIG_PATH: &str = "/etc/ennead-cache-proxy/haproxy.cfg";
+const PAUSE_PATH: &str = "/etc/ennead-cache-proxy/pause-checks.lua";
 const CUT_PATH: &str = "/etc/ennead-cache-proxy/cut-sessions.lua";
 /// How many connections a worker's pods may have with one cache. One pod may have half of them.
 const CONNECTIONS_MAX: u32 = 3000;
@@ -51,7 +52,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         password: Ref::new(RefKind::Secret, valkey::PROBE_SECRET),
     };
 
-    let watches = [CONFIG_PATH, CUT_PATH, CA_PATH].map(Into::into);
+    let watches = [CONFIG_PATH, CUT_PATH, PAUSE_PATH, CA_PATH].map(Into::into);
     let mut units = vec![unit(UNIT, OnChange::Reload, &watches)];
     if !node.components.contains(components::HAPROXY) {
         // The package starts this unit.
@@ -77,6 +78,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             secret_file(CONFIG_PATH, render(&config), "root", USER),
             file(CUT_PATH, CUT_SESSIONS),
+            file(PAUSE_PATH, PAUSE_CHECKS),
             file(&format!("/etc/systemd/system/{UNIT}"), render(&Service)),
         ],
         priorities: vec![(UNIT.to_owned(), Priority::Query)],

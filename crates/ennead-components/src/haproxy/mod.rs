@@ -34,6 +34,8 @@ pub(crate) const NAME: &ComponentName = components::HAPROXY;
 pub const SOCKET: &str = "/run/haproxy/admin.sock";
 /// A Lua script for other instances of HAProxy, in place of `on-marked-down shutdown-sessions`.
 pub(crate) const CUT_SESSIONS: &str = include_str!("templates/cut-sessions.lua");
+/// A Lua script that pauses the checks of a backend's other servers while its primary passes them.
+pub(crate) const PAUSE_CHECKS: &str = include_str!("templates/pause-checks.lua");
 /// A Lua script that keeps reads away from replicas that are behind. It needs `fresh.cfg`.
 pub(crate) const STEER_READS: &str = include_str!("templates/steer-reads.lua");
 

@@ -3,7 +3,7 @@
 use askama::Template;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
-use super::{NAME, SOCKET, STEER_READS, availability, public};
+use super::{NAME, PAUSE_CHECKS, SOCKET, STEER_READS, availability, public};
 use crate::action::{directory, file, https_ok, metrics, secret_file, tcp, unit};
 use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -16,6 +16,7 @@ use crate::{
 const CONFIG_PATH: &str = "/etc/haproxy/haproxy.cfg";
 const USERS_PATH: &str = "/etc/haproxy/users.cfg";
 const STEER_PATH: &str = "/etc/haproxy/steer-reads.lua";
+const PAUSE_PATH: &str = "/etc/haproxy/pause-checks.lua";
 const DEFAULT_PATH: &str = "/etc/default/haproxy";
 const DROP_IN_PATH: &str = "/etc/systemd/system/haproxy.service.d/ennead.conf";
 const TLS_DIRECTORY: &str = "/etc/haproxy/tls";
@@ -113,6 +114,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(DEFAULT_PATH, render(&Defaults { users: USERS_PATH })),
             secret_file(USERS_PATH, render(&users), "root", "root"),
             file(STEER_PATH, STEER_READS),
+            file(PAUSE_PATH, PAUSE_CHECKS),
             file(CONFIG_PATH, render(&config(context, node))),
             file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
         ],
@@ -124,6 +126,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
                 CONFIG_PATH.into(),
                 USERS_PATH.into(),
                 STEER_PATH.into(),
+                PAUSE_PATH.into(),
                 STATUS.cert_path(),
                 KEY_PATH.into(),
                 CA_PATH.into(),

@@ -7,7 +7,7 @@ use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, componen
 
 use super::{NAME, PLAIN_PORT, PLAIN_READ_PORT, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, host};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
-use crate::haproxy::{CUT_SESSIONS, STEER_READS};
+use crate::haproxy::{CUT_SESSIONS, PAUSE_CHECKS, STEER_READS};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::pooling::{HOLD_PORT, USER};
 use crate::postgres::{self, Shares};
@@ -19,6 +19,7 @@ pub(super) const USERS_PATH: &str = "/etc/ennead-pooler/users.txt";
 const ROUTE_PATH: &str = "/etc/ennead-pooler/route.cfg";
 const CUT_PATH: &str = "/etc/ennead-pooler/cut-sessions.lua";
 const HAND_OVER_PATH: &str = "/etc/ennead-pooler/hand-over.lua";
+const PAUSE_PATH: &str = "/etc/ennead-pooler/pause-checks.lua";
 const STEER_PATH: &str = "/etc/ennead-pooler/steer-reads.lua";
 /// HAProxy expects the key at the certificate's path with `.key` appended.
 const KEY_PATH: &str = "/etc/ennead-pooler/pooler.pem.key";
@@ -101,6 +102,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         secret_file(USERS_PATH, users, "root", USER),
         file(CUT_PATH, CUT_SESSIONS),
         file(HAND_OVER_PATH, include_str!("templates/hand-over.lua")),
+        file(PAUSE_PATH, PAUSE_CHECKS),
         file(STEER_PATH, STEER_READS),
         file(ROUTE_PATH, render(&route)),
         script(super::CONSOLE_PATH, console),
@@ -131,7 +133,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let mut units: Vec<_> = unused.map(|it| unit_off(&format!("{it}.service"))).collect();
     units.extend([
         unit("ennead-pooler-hold.socket", OnChange::Nothing, &[]),
-        service("-route", &[ROUTE_PATH, CUT_PATH, STEER_PATH, HAND_OVER_PATH]),
+        service("-route", &[ROUTE_PATH, CUT_PATH, PAUSE_PATH, STEER_PATH, HAND_OVER_PATH]),
         service("", &[CONFIG_PATH, USERS_PATH]),
         renewal().unit(),
     ]);

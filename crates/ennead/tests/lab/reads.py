@@ -91,7 +91,7 @@ def edit(path, pattern, replacement):
 
 def prepare_proxies():
     """Installs the files of the load balancer and of the worker's route. One certificate serves all."""
-    install("entry", "/etc/haproxy/haproxy.cfg", "/etc/haproxy/users.cfg", "/etc/haproxy/steer-reads.lua")
+    install("entry", "/etc/haproxy/haproxy.cfg", "/etc/haproxy/users.cfg", "/etc/haproxy/steer-reads.lua", "/etc/haproxy/pause-checks.lua")
     install("worker", "/etc/ennead-pooler/")
     shell("""mkdir -p /run/haproxy /var/lib/ennead-pooler; install -D own.pem /etc/ennead/ca.pem
         for pem in /etc/haproxy/tls/haproxy.pem /etc/ennead-pooler/pooler.pem; do install -D own.pem $pem; cp own.key $pem.key; done""")
@@ -157,6 +157,23 @@ class Connecting(unittest.TestCase):
         """Makes the checks of the route's present process fail."""
         tell(ROUTE, "set server primary/node-one check-port 1")
         wait_until("it is down", lambda: re.search("^primary,node-one,.*,DOWN,.*L4CON", tell(ROUTE, "show stat"), re.M))
+
+    def test_replicas_are_asked_for_the_primary_only_when_it_fails(self):
+        self.start_route()
+        for admin, one, two in [(ROUTE, "primary/node-one", "primary/node-two"), (ADMIN, "write/one", "write/two")]:
+            for server, state in [(one, "UP"), (two, "DOWN")]:
+                wait_until(f"{server} is {state}", lambda: re.search(f"^{server.replace('/', ',')},.*,{state},", tell(admin, "show stat"), re.M))
+
+            with socket.create_server((WORKER, 8008)) as replica:
+                tell(admin, f"set server {two} addr {WORKER}")
+                replica.settimeout(3)
+                self.assertRaises(TimeoutError, replica.accept)
+
+                tell(admin, f"set server {one} check-port 1")
+                replica.settimeout(60)
+                replica.accept()
+            tell(admin, f"set server {one} check-port 8008; set server {two} addr {REPLICA}")
+        wait_until("the primary is back", lambda: re.search("^write,one,.*,UP,", tell(ADMIN, "show stat"), re.M))
 
     def test_a_poolers_login_waits_for_the_next_primary(self):
         self.start_route()
