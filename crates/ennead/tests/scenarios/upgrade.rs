@@ -34,8 +34,14 @@ const PROCESSES: &str = r#"for process in /proc/[0-9]*; do
 done"#;
 
 /// The daemons that must be among them. Tunnels are there only if the kernel lacks WireGuard.
-const DAEMONS: [&str; 5] =
-    ["node guard", "node entry", "node pools", "node database", "node volumes run"];
+const DAEMONS: [&str; 6] = [
+    "node guard",
+    "node heartbeats",
+    "node entry",
+    "node pools",
+    "node database",
+    "node volumes run",
+];
 
 pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("upgrade", SPEC));
