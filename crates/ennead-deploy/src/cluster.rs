@@ -33,6 +33,8 @@ use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_
 /// Timeout for each replica of a new version to become ready: some applications take minutes to
 /// load.
 const ROLLOUT_MAX: Duration = Duration::from_mins(10);
+/// How long load balancers go on using a stopping replica, unless the CPUs are saturated.
+const REROUTE_MAX: Duration = Duration::from_secs(3);
 const FAILED_LOG_LINES: &str = "--tail=20";
 const WAITING_LOG_LINES: &str = "--tail=8";
 const REQUEST_MAX: Duration = Duration::from_secs(30);
@@ -259,15 +261,13 @@ impl Cluster {
         self.follow(app, &kinds, &selector, awaited, of_deployment).await?;
 
         // Kubernetes no longer counts a replica that is stopping, but load balancers still send it
-        // requests for a moment. After the drain time it gets none, even if it is slow to exit or
-        // its worker is lost.
-        let drain = Duration::from_secs(kubernetes::apps::DRAIN_S.into());
-        let gone = wait_until(drain, self.timing.poll, || async {
+        // requests for a moment. That ends even if it is slow to exit or its worker is lost.
+        let gone = wait_until(REROUTE_MAX, self.timing.poll, || async {
             let pods = self.get(&[Kind::Pod], &selector).await.map_err(|error| error.message)?.pods;
             let is_stopping = pods.iter().any(|pod| pod.ends().is_some());
             if is_stopping { Err("an old replica is stopping".to_owned()) } else { Ok(()) }
         });
-        // A timeout is not a failure: the drain time has passed by then.
+        // A timeout is not a failure: the replica gets no more requests by then.
         if gone.await.is_err() {
             let pods = self.get(&[Kind::Pod], &selector).await.unwrap_or_default().pods;
             let left: Vec<i64> = pods.iter().filter_map(Pod::seconds_to_finish).collect();

@@ -111,8 +111,18 @@ fn a_replica_gets_its_time_to_stop_unless_it_hangs() {
     let deployment = json!(app_objects::deployment(&settings.release("shop", Origin::default())));
 
     let pod = &deployment["spec"]["template"]["spec"];
-    assert_eq!(pod["terminationGracePeriodSeconds"], 3603);
+    assert_eq!(pod["terminationGracePeriodSeconds"], 3605);
     assert_eq!(pod["containers"][0]["livenessProbe"]["terminationGracePeriodSeconds"], 60);
+}
+
+#[test]
+fn a_stopping_replica_serves_on_unless_the_next_one_needs_its_volume() {
+    for (keys, expected) in [("", json!(5)), ("volumes = { data = '/data' }", json!(null))] {
+        let settings = crate::tests::settings_of(&crate::tests::spec(keys).fleet.apps["shop"]);
+        let release = settings.release("shop", Origin::default());
+        let pod = &json!(app_objects::deployment(&release))["spec"]["template"]["spec"];
+        assert_eq!(pod["containers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"], expected);
+    }
 }
 
 #[test]

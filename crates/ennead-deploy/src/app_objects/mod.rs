@@ -183,9 +183,12 @@ pub fn deployment(release: &Release<'_>) -> Deployment {
 fn replica(release: &Release<'_>) -> PodTemplateSpec {
     let app = release.app;
     let mut container = release_container(release);
-    let sleep = Some(SleepAction { seconds: DRAIN_S.into() });
-    let pre_stop = Some(LifecycleHandler { sleep, ..Default::default() });
-    container.lifecycle = Some(Lifecycle { pre_stop, ..Default::default() });
+    // With volumes, no other replica could take the requests, and the next one waits for this one.
+    if app.volumes.is_empty() {
+        let sleep = Some(SleepAction { seconds: DRAIN_S.into() });
+        let pre_stop = Some(LifecycleHandler { sleep, ..Default::default() });
+        container.lifecycle = Some(Lifecycle { pre_stop, ..Default::default() });
+    }
     if let Some(port) = app.port {
         let name = Some(PORT_NAME.to_owned());
         let http = ContainerPort { name, container_port: port.into(), ..Default::default() };
