@@ -65,7 +65,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         to_patroni += take_count(options, node)? / since.elapsed().as_secs_f64();
     }
 
-    let cpus = (after.busy_s - before.busy_s) / seconds;
+    // The kernel only samples busy time, and so misses short bursts. It measures idle time.
+    let cpus = before.cpus - (after.idle_s - before.idle_s) / seconds;
     println!("{} servers use {cpus:.2} CPUs, on {}.\n", fleet.nodes.len(), machine()?);
     println!("| what | a second |\n|---|---|");
     println!("| context switches | {:.0} |", (after.switches - before.switches) / seconds);
@@ -100,7 +101,8 @@ fn print_units(before: &Usage, after: &Usage, seconds: f64, all_cpus: f64) {
 
 /// What the machine has used since its start.
 struct Usage {
-    busy_s: f64,
+    cpus: f64,
+    idle_s: f64,
     switches: f64,
     forks: f64,
     /// Seconds of CPU time, by the name of a unit on the lab's servers.
@@ -111,10 +113,10 @@ impl Usage {
     fn read() -> anyhow::Result<Self> {
         let stat = std::fs::read_to_string("/proc/stat")?;
         // Hundredths of a second. Source: proc_stat(5).
-        let [user, nice, system, _idle, _iowait, irq, softirq, ..] = numbers(&stat, "cpu")[..]
-        else {
+        let [_, _, _, idle, iowait, _, _, steal, ..] = numbers(&stat, "cpu")[..] else {
             anyhow::bail!("/proc/stat has no CPU times");
         };
+        let each_cpu = stat.lines().skip(1).filter(|line| line.starts_with("cpu"));
 
         let mut units = BTreeMap::new();
         for lab in
@@ -125,7 +127,8 @@ impl Usage {
             }
         }
         Ok(Self {
-            busy_s: (user + nice + system + irq + softirq) / 100.0,
+            cpus: each_cpu.map(|_| 1.0).sum(),
+            idle_s: (idle + iowait + steal) / 100.0,
             switches: numbers(&stat, "ctxt").iter().sum(),
             forks: numbers(&stat, "processes").iter().sum(),
             units,
