@@ -138,6 +138,11 @@ impl Heartbeats {
         heartbeat
     }
 
+    /// Returns the milliseconds since a node's last heartbeat; `None` if it has sent none.
+    pub fn silence_ms(&self, now_ms: u64, node: &NodeName) -> Option<u64> {
+        self.senders.get(node).map(|sender| now_ms.saturating_sub(sender.at_ms))
+    }
+
     /// Returns the nodes whose own network is bad now. A flood of a node's public link looks the
     /// same, so this must never lead to a power-off.
     pub fn bad_networks(&self) -> BTreeSet<NodeName> {

@@ -76,19 +76,18 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
     let Some(config) = tasks.config.workers.get(worker) else { return };
     let world = &*tasks.world;
     let (address, own_address) = (config.address.to_string(), tasks.config.address.to_string());
-    let mut missed = 0_u32;
+    let (mut missed, mut was_heard) = (0_u32, false);
     let mut queries = Queries::default();
     // Unknown at first: another guard, or this one before a restart, may have set the taint.
     let mut is_tainted = None;
 
     loop {
-        let connected = timeout(INTERVAL, world.connect(&address, PORT)).await;
-        let answers = match connected {
-            Ok(Ok(())) => true,
-            Ok(Err(error)) => error.kind() == std::io::ErrorKind::ConnectionRefused,
-            Err(_) => false,
-        };
-        missed = if answers { 0 } else { missed.saturating_add(1) };
+        // A worker that sends heartbeats is not asked. Their end counts as one more failed check.
+        let silence_ms = tasks.heartbeats().silence_ms(tasks.now_ms(), worker);
+        let is_heard = silence_ms.is_some_and(|ms| Duration::from_millis(ms) < INTERVAL);
+        let answers = is_heard || answers_connection(world, &address).await;
+        missed = if answers { 0 } else { missed.saturating_add(1 + u32::from(was_heard)) };
+        was_heard = is_heard;
 
         let is_suspect = missed >= MISSES && is_tainted != Some(true);
         let is_off = is_suspect && queries.is_off(&tasks.cloud, config.server).await;
@@ -109,6 +108,14 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
         if missed != 1 {
             pause_for(INTERVAL).await;
         }
+    }
+}
+
+async fn answers_connection(world: &dyn World, address: &str) -> bool {
+    match timeout(INTERVAL, world.connect(address, PORT)).await {
+        Ok(Ok(())) => true,
+        Ok(Err(error)) => error.kind() == std::io::ErrorKind::ConnectionRefused,
+        Err(_) => false,
     }
 }
 

@@ -111,6 +111,8 @@ impl Machine for NodeWorld {
             if command.args[1] == "replace" {
                 memory.addresses.push(address);
             }
+        } else if command.args.iter().any(|it| it.ends_with("=nodeshutdown:NoExecute")) {
+            state.note_of(self.node, "has a worker's pods replaced");
         } else if input.contains(bypass::TABLE) {
             state.load_detours(self.node, input);
         } else if let Some((_, rest)) = input.split_once("timeout 5s; elements = { ") {
@@ -186,7 +188,8 @@ impl Network for NodeWorld {
         if host == CLOUD_HOST {
             self.open(Way::Internet).await;
         } else {
-            self.open_to(host.parse().unwrap()).await;
+            let (_, other) = self.open_to(host.parse().unwrap()).await;
+            self.state().nodes[other].connections += 1;
         }
         Ok(())
     }

@@ -35,6 +35,8 @@ pub(super) struct NodeState {
     pub(super) flaps_since: Duration,
     /// When Kubernetes has last heard of it.
     pub(super) reported_at: Duration,
+    /// How often a daemon has tested whether it accepts a connection.
+    pub(super) connections: u32,
     pub(super) memory: Memory,
 }
 
@@ -83,6 +85,7 @@ impl State {
             faults: Vec::new(),
             flaps_since: Duration::ZERO,
             reported_at: Duration::ZERO,
+            connections: 0,
             memory: Memory::default(),
         };
         Self {

@@ -109,6 +109,21 @@ async fn a_dead_primary_is_fenced_and_the_same_seed_gives_the_same_run() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn guards_ask_a_worker_only_after_its_heartbeats_have_ended() {
+    let mut platform = Simulation::of_preset("default").await;
+    let worker = platform.node("crm-app-ash-1");
+
+    platform.state().nodes[worker].connections = 0;
+    platform.run_for(seconds(5)).await;
+    let connections = platform.state().nodes[worker].connections;
+    platform.expect(connections == 0, &format!("nobody connects, but there were {connections}"));
+
+    platform.cause(worker, Fault::PowerLoss);
+    platform.run_for(seconds(2)).await;
+    platform.expect(platform.has_noted("has a worker's pods replaced"), "its pods are replaced");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_lossy_worker_leaves_the_reserve_of_the_api_alone() {
     // With many requests left, the guards must tire. With few, they must not even begin.
     for (budget, first_s) in [(3_000, 90), (400, 0)] {
