@@ -2,10 +2,6 @@
 scope: '{{ scope }}'
 name: '{{ name }}'
 
-log:
-  # Otherwise, every loop logs that nothing has changed.
-  deduplicate_heartbeat_logs: true
-
 restapi:
   listen: '{{ address }}:{{ rest_port }}'
   connect_address: '{{ address }}:{{ rest_port }}'
