@@ -70,6 +70,18 @@ const CONTROLLERS: Purpose<'static> = Purpose {
 const SCHEDULER: Purpose<'static> =
     Purpose { name: "kube-scheduler", common_name: "system:kube-scheduler", ..CONTROLLERS };
 
+/// Histograms that no alert or dashboard uses. They are 16,000 of an API server's 20,000 series.
+const UNUSED_METRICS: [&str; 8] = [
+    "apiserver_request_body_size_bytes",
+    "apiserver_request_duration_seconds",
+    "apiserver_request_sli_duration_seconds",
+    "apiserver_response_sizes",
+    "apiserver_watch_cache_read_wait_seconds",
+    "apiserver_watch_events_sizes",
+    "apiserver_watch_list_duration_seconds",
+    "etcd_request_duration_seconds",
+];
+
 #[derive(Template)]
 #[template(path = "kubernetes/templates/kube-apiserver.service", escape = "none")]
 struct ApiServer<'a> {
@@ -193,8 +205,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             .for_containers()
             .accepts(CLIENTS),
         ],
-        // Each API server has 12,000 series. Three have as many as the rest of a platform with nine
-        // servers.
+        // Even without `UNUSED_METRICS`, an API server has more series than any other service.
         metrics: vec![Endpoint {
             labels: vec![("__scrape_interval__".to_owned(), "1m".to_owned())],
             ..metrics(SERVER.name, API_PORT)

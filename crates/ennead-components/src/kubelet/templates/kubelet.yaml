@@ -12,6 +12,8 @@ clusterDNS: [{{ names }}]
 clusterDomain: cluster.local
 resolvConf: ""
 nodeStatusUpdateFrequency: 4s
+# Otherwise, it sends an unchanged status just as often. Its lease shows that it runs.
+nodeStatusReportFrequency: 5m
 nodeLeaseDurationSeconds: 20
 # Otherwise, a small image waits until another application's large one has arrived.
 serializeImagePulls: false
