@@ -4,7 +4,7 @@ use askama::Template;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::{NAME, PAUSE_CHECKS, SOCKET, STEER_READS, availability, public};
-use crate::action::{directory, file, https_ok, metrics, secret_file, tcp, unit};
+use crate::action::{directory, file, https_ok, secret_file, slow_metrics, tcp, unit};
 use crate::declaration::Login;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
@@ -147,7 +147,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
                 user: "ennead".to_owned(),
                 password_secret: STATS_SECRET.to_owned(),
             }),
-            ..metrics(NAME, STATUS_PORT)
+            ..slow_metrics(NAME, STATUS_PORT)
         }],
         dashboard: include_str!("dashboard.json").to_owned(),
         health: Some(https_ok(status_url("/healthz"))),

@@ -4,7 +4,9 @@ use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, components};
 
 use super::{Limits, api_keys, web};
-use crate::action::{directory, file, metrics, metrics_port, succeeds, sysctl, unit, unit_off};
+use crate::action::{
+    directory, file, metrics_port, slow_metrics, succeeds, sysctl, unit, unit_off,
+};
 use crate::bypass::{self, Settings, Worker};
 use crate::render::render;
 use crate::{Context, Declaration, Disruption, Endpoint, Priority, supabase};
@@ -93,7 +95,7 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     let port = web::PUBLIC_STATUS_PORT;
     to.ports.extend(web::ports());
     to.ports.push(metrics_port(port));
-    to.metrics.push(Endpoint { is_local: true, ..metrics(web::USER, port) });
+    to.metrics.push(Endpoint { is_local: true, ..slow_metrics(web::USER, port) });
     include_str!("alerts.yml").clone_into(&mut to.alerts);
 
     let url = format!("http://127.0.0.1:{port}/healthz");

@@ -12,8 +12,8 @@ use super::name_servers;
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
 use super::{NAME, k3s};
 use crate::action::{
-    directory, file, https_ok_as, metrics, peers, script, succeeds, sysctl, tcp, udp, unit,
-    unit_off,
+    directory, file, https_ok_as, metrics, peers, script, slow_metrics, succeeds, sysctl, tcp, udp,
+    unit, unit_off,
 };
 use crate::artifact::KUBE;
 use crate::bypass::{self, Settings, Worker};
@@ -295,7 +295,7 @@ fn ports() -> Vec<Port> {
 /// Returns where Prometheus reads the metrics of kubelet, and those of its pods.
 fn endpoints() -> Vec<Endpoint> {
     let labels = vec![("__metrics_path__".to_owned(), "/metrics/resource".to_owned())];
-    vec![metrics(NAME, KUBELET_PORT), Endpoint { labels, ..metrics("replicas", KUBELET_PORT) }]
+    vec![slow_metrics(NAME, KUBELET_PORT), Endpoint { labels, ..metrics("replicas", KUBELET_PORT) }]
 }
 
 /// containerd confines pods with AppArmor only if this package is installed. It is not among the

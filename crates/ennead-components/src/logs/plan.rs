@@ -7,7 +7,7 @@ use super::observe::NODES_PATH;
 use super::search::SOCKET;
 use super::{NAME, PORT};
 use crate::action::{
-    directory, file, https_ok_as, metrics, peers, secret_file, tcp, unit, unit_off,
+    directory, file, https_ok_as, peers, secret_file, slow_metrics, tcp, unit, unit_off,
 };
 use crate::artifact::LOGS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
@@ -123,7 +123,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             tcp(SHIPPERS_PORT, peers(&[components::KUBELET]), "logs that containers ship")
                 .for_containers_up_to(SHIPPERS_MAX / 2),
         ],
-        metrics: vec![metrics("ennead-logs", PORT)],
+        metrics: vec![slow_metrics("ennead-logs", PORT)],
         health: Some(healthy(node)),
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: MEMORY_MIB,

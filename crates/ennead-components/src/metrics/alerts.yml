@@ -1,6 +1,8 @@
 # Rules of Prometheus about nodes and what runs on them. README.md says what to do for each.
 groups:
-  - name: metrics
+  - name: down
+    # More often than other rules, so that these fire before ServiceSilent, which they inhibit.
+    interval: 5s
     rules:
       - alert: NodeDown
         expr: up{job="node"} == 0
@@ -17,6 +19,8 @@ groups:
         annotations:
           summary: "{{ $labels.name }} does not run on {{ $labels.instance }}"
           runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u {{ $labels.name }} -n 50`, then `ennead up`"
+  - name: metrics
+    rules:
       - alert: ServiceRestarts
         # Only restarts after a crash count.
         expr: increase(node_systemd_service_restart_total[15m]) > 3

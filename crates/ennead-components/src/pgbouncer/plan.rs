@@ -7,7 +7,9 @@ use ennead_database::superuser::Request;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
 use super::{NAME, Options, Renewal};
-use crate::action::{directory, file, metrics, metrics_port, owned_file, secret_file, tcp, unit};
+use crate::action::{
+    directory, file, metrics_port, owned_file, secret_file, slow_metrics, tcp, unit,
+};
 use crate::leaf::{Purpose, database_leaf};
 use crate::monitoring::web_argument;
 use crate::pooling::PGBOUNCER_PORT as PORT;
@@ -172,7 +174,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             tcp(PORT, Peers::Fleet, "PostgreSQL through the pooler"),
             metrics_port(EXPORTER_PORT),
         ],
-        metrics: vec![metrics(EXPORTER, EXPORTER_PORT)],
+        metrics: vec![slow_metrics(EXPORTER, EXPORTER_PORT)],
         exporters: vec![exporter()],
         alerts: include_str!("alerts.yml").to_owned(),
         health: Some(Condition::Tcp { address: format!("{}:{PORT}", node.address) }),

@@ -20,7 +20,7 @@ use super::{
 };
 use crate::action::{
     boot_script, directory, file, https_ok, metrics, metrics_port, peers, script, secret_file,
-    succeeds, tcp, unit, unit_off,
+    slow_metrics, succeeds, tcp, unit, unit_off,
 };
 use crate::leaf::{CA_PATH, Purpose, database_leaf, leaf};
 use crate::render::render;
@@ -187,7 +187,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             ),
             metrics_port(EXPORTER_PORT),
         ],
-        metrics: vec![metrics("patroni", REST_PORT), metrics(EXPORTER, EXPORTER_PORT)],
+        metrics: vec![metrics("patroni", REST_PORT), slow_metrics(EXPORTER, EXPORTER_PORT)],
         exporters: vec![exporter()],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),

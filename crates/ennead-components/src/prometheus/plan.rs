@@ -12,7 +12,7 @@ use ennead_model::{
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{NAME, Options, database, grafana, remote_write, rules};
-use crate::action::{directory, file, https_ok_as, metrics, peers, secret_file, tcp, unit};
+use crate::action::{directory, file, https_ok_as, peers, secret_file, slow_metrics, tcp, unit};
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::metrics::{drop_in, restart_always};
 use crate::monitoring::USER;
@@ -159,7 +159,10 @@ pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
         ports,
         memory_mib: MEMORY_MIB,
         disk_gib: context.options.prometheus.disk_gib,
-        metrics: vec![metrics(NAME, PORT), metrics("prometheus-alertmanager", ALERTS_PORT)],
+        metrics: vec![
+            slow_metrics(NAME, PORT),
+            slow_metrics("prometheus-alertmanager", ALERTS_PORT),
+        ],
         alerts: include_str!("alerts.yml").to_owned(),
         dashboard: include_str!("dashboard.json").to_owned(),
         ..Declaration::default()

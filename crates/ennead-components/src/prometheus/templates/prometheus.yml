@@ -2,7 +2,7 @@
 global:
   scrape_interval: 15s
   scrape_timeout: 5s
-  evaluation_interval: 5s
+  evaluation_interval: 10s
   external_labels:
     platform: '{{ platform }}'
 
