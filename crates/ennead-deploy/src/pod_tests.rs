@@ -117,11 +117,13 @@ fn a_replica_gets_its_time_to_stop_unless_it_hangs() {
 
 #[test]
 fn a_stopping_replica_serves_on_unless_the_next_one_needs_its_volume() {
-    for (keys, expected) in [("", json!(5)), ("volumes = { data = '/data' }", json!(null))] {
+    let volume = "volumes = { data = '/data' }";
+    for (keys, drain_s, grace_s) in [("", json!(5), 65), (volume, json!(null), 60)] {
         let settings = crate::tests::settings_of(&crate::tests::spec(keys).fleet.apps["shop"]);
         let release = settings.release("shop", Origin::default());
         let pod = &json!(app_objects::deployment(&release))["spec"]["template"]["spec"];
-        assert_eq!(pod["containers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"], expected);
+        assert_eq!(pod["containers"][0]["lifecycle"]["preStop"]["sleep"]["seconds"], drain_s);
+        assert_eq!(pod["terminationGracePeriodSeconds"], grace_s);
     }
 }
 

@@ -184,8 +184,9 @@ fn replica(release: &Release<'_>) -> PodTemplateSpec {
     let app = release.app;
     let mut container = release_container(release);
     // With volumes, no other replica could take the requests, and the next one waits for this one.
-    if app.volumes.is_empty() {
-        let sleep = Some(SleepAction { seconds: DRAIN_S.into() });
+    let drain_s = if app.volumes.is_empty() { DRAIN_S } else { 0 };
+    if drain_s > 0 {
+        let sleep = Some(SleepAction { seconds: drain_s.into() });
         let pre_stop = Some(LifecycleHandler { sleep, ..Default::default() });
         container.lifecycle = Some(Lifecycle { pre_stop, ..Default::default() });
     }
@@ -212,7 +213,7 @@ fn replica(release: &Release<'_>) -> PodTemplateSpec {
     }
 
     let mut pod = release_pod(release, container);
-    pod.termination_grace_period_seconds = Some((DRAIN_S + app.stop_seconds).into());
+    pod.termination_grace_period_seconds = Some((drain_s + app.stop_seconds).into());
     placement::spread(&mut metadata, &mut pod, app, release.home);
     PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) }
 }

@@ -12,7 +12,7 @@ use crate::rollout::TEMPLATE_HASH;
 use crate::volume_downtime::{Downtime, is_up};
 
 /// Grace period of a replica that never served, in seconds.
-const FAILED_STOP_MAX_S: u32 = DRAIN_S + 5;
+const FAILED_STOP_MAX_S: u32 = DRAIN_S + 3;
 
 impl Versions<'_> {
     /// Starts replicas of a template, and waits until only they serve requests.
