@@ -155,10 +155,11 @@ pub(crate) fn metrics(job: &str, port: u16) -> Endpoint {
     Endpoint { job: job.to_owned(), port, login: None, is_local: false, labels: Vec::new() }
 }
 
-/// Like [`metrics`], but read every 25 s instead of every 15 s. Any `rate` over a minute still has
-/// two samples. An alert on these metrics must wait for longer, or one sample makes it fire.
+/// Like [`metrics`], but read every 20 s instead of every 15 s. With fewer samples, one miss would
+/// empty a `rate` over a minute, and two would raise `ServiceSilent`. An alert on these metrics
+/// must wait for longer than 20 s, or one sample makes it fire.
 pub(crate) fn slow_metrics(job: &str, port: u16) -> Endpoint {
-    let labels = vec![("__scrape_interval__".to_owned(), "25s".to_owned())];
+    let labels = vec![("__scrape_interval__".to_owned(), "20s".to_owned())];
     Endpoint { labels, ..metrics(job, port) }
 }
 

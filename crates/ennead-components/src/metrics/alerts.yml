@@ -1,12 +1,13 @@
 # Rules of Prometheus about nodes and what runs on them. README.md says what to do for each.
 groups:
   - name: down
-    # More often than other rules, so that these fire before ServiceSilent, which they inhibit.
+    # More often than other rules, because these inhibit ServiceSilent. They must begin before it, and end after it.
     interval: 5s
     rules:
       - alert: NodeDown
         expr: up{job="node"} == 0
         for: 20s
+        keep_firing_for: 30s
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
@@ -15,6 +16,7 @@ groups:
         # `job` is the service's own job in Prometheus, so that this alert inhibits ServiceSilent.
         expr: label_replace(node_systemd_unit_state{state="active"} == 0, "job", "$1", "name", "(.+)[.]service")
         for: 15s
+        keep_firing_for: 30s
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.name }} does not run on {{ $labels.instance }}"
