@@ -64,6 +64,8 @@ struct Rules<'a> {
     for_operator: Vec<Rule>,
     /// Interfaces through which people arrive.
     people: Vec<String>,
+    /// Ports that are open to this node, and so to the people who arrive through it.
+    for_people: Vec<Rule>,
     /// Interfaces of the node's own containers.
     containers: Vec<String>,
     /// Ports of this node that they may reach.
@@ -91,6 +93,15 @@ fn public_ports(openings: &[Opening]) -> String {
     public.map(|port| port.number.to_string()).collect::<Vec<_>>().join(", ")
 }
 
+fn for_people(openings: &[Opening], node: &Node) -> Vec<Rule> {
+    let admits_node = |opening: &&Opening| match &opening.port.peers {
+        Peers::Fleet => true,
+        Peers::Components(names) => names.iter().any(|name| node.components.contains(name)),
+        Peers::World | Peers::Operator | Peers::Own => false,
+    };
+    openings.iter().filter(admits_node).map(|it| rule(it.component, &it.port, "")).collect()
+}
+
 /// Returns the rules of a node. The same fleet and options always give the same text.
 pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
     let interfaces = interfaces(context, node);
@@ -109,6 +120,7 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         for_nodes: Vec::new(),
         for_operator: Vec::new(),
         people: names(&interfaces, |it| it.has_people),
+        for_people: for_people(&openings, node),
         containers: names(&interfaces, |it| it.has_containers),
         for_containers: Vec::new(),
         services: String::new(),
