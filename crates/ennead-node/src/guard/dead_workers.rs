@@ -162,6 +162,9 @@ async fn spread_soon(world: &dyn World) {
     let later = Command::new("systemd-run").args([
         "--collect",
         "--on-active=30s",
+        // Each time moves one replica, and several workers may have returned together.
+        "--timer-property=OnActiveSec=75s",
+        "--timer-property=OnActiveSec=120s",
         "--timer-property=AccuracySec=1s",
     ]);
     let spread = later.args(kubernetes::Action::SpreadNow.command().into_argv());
