@@ -126,7 +126,7 @@ async fn guards_ask_a_worker_only_after_its_heartbeats_have_ended() {
 #[tokio::test(start_paused = true)]
 async fn a_lossy_worker_leaves_the_reserve_of_the_api_alone() {
     // With many requests left, the guards must tire. With few, they must not even begin.
-    for (budget, first_s) in [(3_000, 90), (400, 0)] {
+    for (budget, first_s) in [(3_000, 240), (400, 0)] {
         let mut platform = Simulation::of_preset("compact").await;
         platform.state().cloud.budget = budget;
 
