@@ -26,6 +26,11 @@ JOBS = Counter("crm_agent_jobs_total", "Jobs by kind and result.", ["kind", "res
 TOKENS = Counter("crm_agent_tokens_total", "Tokens of questions and answers.")
 SECONDS = Histogram("crm_agent_seconds", "Time that the model took.", buckets=(0.5, 1, 2, 5, 10, 20, 40, 60))
 
+# A counter that first appears with its first job would hide that job from `rate()`.
+for kind in INSTRUCTIONS:
+    for result in ("done", "retried", "failed", "over_budget"):
+        JOBS.labels(kind, result)
+
 log = logging.getLogger("agents")
 
 CLAIM = """

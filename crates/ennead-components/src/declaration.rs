@@ -207,7 +207,7 @@ pub struct Interface {
     /// Whether the interface leads to the node's containers. They reach only ports with
     /// [`Port::for_containers`].
     pub has_containers: bool,
-    /// Whether people arrive through it. They reach the node's ports that all nodes may use.
+    /// Whether people arrive through it. They reach the ports that are open to the node itself.
     pub has_people: bool,
 }
 

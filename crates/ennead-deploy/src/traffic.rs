@@ -66,8 +66,9 @@ pub(super) async fn traffic(session: &Session) -> BTreeMap<String, Traffic> {
 
 /// Returns a query for the 99th percentile of the response time. Load balancers report only the
 /// mean, so the query uses the histogram that HTTP frameworks usually provide. `None` for an
-/// application without metrics.
+/// application without metrics, or one that answers no requests.
 pub fn slowest(app: &App) -> Option<String> {
+    app.port?;
     let (name, health, metrics) = (&app.name, app.health(), app.metrics.as_ref()?);
     // Exclude the platform's own requests, which are frequent and fast.
     let users = format!("app={:?},handler!={health:?},handler!={metrics:?}", name.as_str());

@@ -77,6 +77,9 @@ pub struct App {
     pub health: Option<String>,
     /// The path of its metrics for Prometheus.
     pub metrics: Option<String>,
+    /// The port of these metrics, if it is not `port`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub metrics_port: Option<u16>,
     /// Number of replicas.
     pub replicas: u32,
     /// Whether a client's requests stay with one replica.

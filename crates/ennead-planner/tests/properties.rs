@@ -242,7 +242,15 @@ proptest! {
 }
 
 fn crm() -> Operator {
-    let text = ennead_spec::preset("default").unwrap().text;
+    operator_of(ennead_spec::preset("default").unwrap().text)
+}
+
+/// Returns the nine servers with three instances of PostgreSQL, of which two are a majority.
+fn crm_with_three_databases() -> Operator {
+    operator_of(include_str!("scripts/default_of_0_4_0.toml"))
+}
+
+fn operator_of(text: &str) -> Operator {
     operator(&ennead_spec::parse_spec(text, ennead_model::Catalogue::embedded()).spec.unwrap())
 }
 
@@ -301,7 +309,7 @@ fn a_silent_member_is_reached_and_its_quorum_left_alone() {
 /// Returns a platform whose first database has drifted and whose second is broken, and the names of
 /// the three database nodes.
 fn crm_without_majority() -> (Operator, Vec<NodeName>) {
-    let operator = crm();
+    let operator = crm_with_three_databases();
     run(operator.up());
     let names: Vec<NodeName> =
         operator.fleet.running(components::POSTGRES).map(|node| node.name.clone()).collect();

@@ -94,7 +94,7 @@ fn read_app(
     let port = table.integer_in("port", 1..=u32::from(u16::MAX));
     let route = port.and_then(|_| read_route(table, &name, ports));
     if port.is_none() {
-        for key in ["host", "path", "health", "metrics", "node_port", "sticky"] {
+        for key in ["host", "path", "health", "node_port", "sticky"] {
             if table.value(key).is_some() {
                 let message = "needs `port`, on which the application answers HTTP";
                 table.note(Finding::error("app-without-port", table.place(key), message));
@@ -123,7 +123,8 @@ fn read_app(
         internal: table.boolean("internal").unwrap_or(false),
         health: table.text("health").map(str::to_owned),
         metrics: table.text("metrics").and_then(|_| read_path(table, "metrics")),
-        replicas: read_replicas(table, !volumes.is_empty()),
+        metrics_port: read_metrics_port(table),
+        replicas: read_replicas(table, fleet, !volumes.is_empty()),
         sticky: table.boolean("sticky").unwrap_or(false),
         stop_seconds: read_stop_seconds(table, !volumes.is_empty()),
         volumes,
@@ -158,9 +159,41 @@ fn read_app(
     Some(app)
 }
 
-fn read_replicas(table: &Section<'_, '_>, has_volumes: bool) -> u32 {
-    let replicas = table.integer_in("replicas", 0..=REPLICAS_MAX);
-    if has_volumes && replicas > Some(1) {
+fn read_metrics_port(table: &Section<'_, '_>) -> Option<u16> {
+    let port = table.integer_in("metrics_port", 1..=u32::from(u16::MAX));
+    let has = |key| table.value(key).is_some();
+
+    if has("metrics") && !has("metrics_port") && !has("port") {
+        let message = "needs the port on which the application serves its metrics";
+        let hint = "set `metrics_port`, or `port` if it answers other requests there too";
+        table.note(Finding::error("app-metrics", table.place("metrics"), message).hint(hint));
+    } else if has("metrics_port") && !has("metrics") {
+        let message = "needs the path of the metrics";
+        let hint = "add metrics = \"/metrics\"";
+        table.note(Finding::error("app-metrics", table.place("metrics_port"), message).hint(hint));
+    } else if has("metrics") && has("schedule") {
+        let message = "Prometheus cannot collect the metrics of scheduled runs";
+        let hint = "remove `metrics` and `metrics_port`, or leave out `schedule`";
+        table.note(Finding::error("app-metrics", table.place("metrics"), message).hint(hint));
+    }
+    port.and_then(|port| u16::try_from(port).ok())
+}
+
+/// Reads `replicas`: a number, or "workers" for as many as the fleet has workers.
+fn read_replicas(table: &Section<'_, '_>, fleet: &Fleet, has_volumes: bool) -> u32 {
+    let replicas = match table.value("replicas").and_then(|value| value.as_str()) {
+        None => table.integer_in("replicas", 0..=REPLICAS_MAX),
+        Some("workers") => u32::try_from(fleet.running(components::KUBELET).count()).ok(),
+        Some(other) => {
+            let message = format!("{other:.40?} is not a number of replicas");
+            let hint =
+                "write a number without quotes, or \"workers\" for as many as there are workers";
+            table.note(Finding::error("app-replicas", table.place("replicas"), message).hint(hint));
+            None
+        }
+    };
+    let follows_workers = table.value("replicas").and_then(|it| it.as_str()) == Some("workers");
+    if has_volumes && (replicas > Some(1) || follows_workers) {
         let message = "an application with volumes has only one replica";
         let hint = "remove `replicas`, or keep its files in a bucket; see docs/guide/volumes.md";
         table.note(Finding::error("app-volume", table.place("replicas"), message).hint(hint));

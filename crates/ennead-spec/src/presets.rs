@@ -18,7 +18,7 @@ pub struct Preset {
 }
 
 /// Every preset. The first is the default.
-pub static PRESETS: [Preset; 7] = [
+pub static PRESETS: [Preset; 6] = [
     Preset {
         name: "default",
         summary: "three tiers on separate servers, on both coasts of the US",
@@ -41,13 +41,8 @@ pub static PRESETS: [Preset; 7] = [
     },
     Preset {
         name: "compact",
-        summary: "the sites and promises of `default`, on fewer and smaller servers",
+        summary: "the sites of `default`, on fewer and smaller servers",
         text: include_str!("../../../examples/compact.toml"),
-    },
-    Preset {
-        name: "any-two",
-        summary: "`default` with larger quorums; each commit waits for the other coast",
-        text: include_str!("../../../examples/any-two.toml"),
     },
     Preset {
         name: "seed",
@@ -109,7 +104,9 @@ mod tests {
         ];
         assert_eq!(voters, expected);
 
-        assert_eq!(spec.fleet.running(components::POSTGRES).count(), 3);
+        assert_eq!(spec.fleet.running(components::POSTGRES).count(), 4);
+        assert_eq!(spec.fleet.running(components::KUBERNETES).count(), 3);
+        assert_eq!(spec.fleet.running(components::KUBERNETES_ETCD).count(), 5);
         assert_eq!(spec.fleet.running(components::BASE).count(), 9);
         assert_eq!(spec.fleet.running(components::WIREGUARD).count(), 9);
     }
@@ -127,7 +124,7 @@ mod tests {
 
         for name in fleet("default").nodes.values().flat_map(|node| &node.components) {
             let runs = starter.running(name).next().is_some();
-            assert!(runs || ["wireguard", "home"].contains(&name.as_str()), "{name}");
+            assert!(runs || ["wireguard", "home", "vpn"].contains(&name.as_str()), "{name}");
         }
     }
 
@@ -142,7 +139,7 @@ mod tests {
     fn the_preset_that_keeps_a_promise_is_the_nearest_in_size() {
         let name = |promise: Promise, nodes| preset_that_promises(&promise, nodes).unwrap().name;
         assert_eq!(name(Promise::AnyOneServer, 9), "default");
-        assert_eq!(name(Promise::AnyTwoServers, 9), "any-two");
+        assert_eq!(name(Promise::AnyTwoServers, 5), "default");
         assert_eq!(name(Promise::Site("ash".parse().unwrap()), 9), "europe");
         // `seed` is nearer, but runs no applications.
         assert_eq!(name(Promise::AnyOneServer, 3), "starter");
@@ -169,7 +166,9 @@ mod tests {
     #[test]
     fn related_presets_stay_related() {
         assert_grows("staging", "europe");
-        assert_grows("default", "any-two");
-        assert_eq!(spec("compact").promises, spec("default").promises);
+
+        let mut promises = spec("default").promises;
+        promises.retain(|it| *it != Promise::AnyTwoServers);
+        assert_eq!(spec("compact").promises, promises);
     }
 }

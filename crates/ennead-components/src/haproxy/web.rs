@@ -231,7 +231,8 @@ fn route_config<'a>(context: &'a Context<'_>, node: &Node, route: &'a Route) -> 
     let app = context.fleet.apps.values().find(|app| app.route.as_ref() == Some(route));
     let site =
         app.map(|app| home::of_app(context.fleet, app).map_or(&node.site, |home| &home.site));
-    let metrics = app.and_then(|app| app.metrics.as_deref()).map(spellings);
+    let shares_port = |app: &&ennead_model::App| app.metrics_port.or(app.port) == app.port;
+    let metrics = app.filter(shares_port).and_then(|app| app.metrics.as_deref()).map(spellings);
     let prefix =
         (route.strip_path && path != "/").then(|| Prefix { path, regex: path.replace('.', "[.]") });
 

@@ -206,7 +206,7 @@ fn replica(release: &Release<'_>) -> PodTemplateSpec {
     if let Some(route) = app.route.as_ref().filter(|it| !it.strip_path && it.path != "/") {
         annotate(&mut metadata, scripts::PATH_ANNOTATION, &route.path);
     }
-    if let Some((path, port)) = app.metrics.as_ref().zip(app.port) {
+    if let Some((path, port)) = app.metrics.as_ref().zip(app.metrics_port.or(app.port)) {
         annotate(&mut metadata, "prometheus.io/scrape", "true");
         annotate(&mut metadata, "prometheus.io/path", path);
         annotate(&mut metadata, "prometheus.io/port", &port.to_string());

@@ -152,6 +152,28 @@ fn the_commented_supabase_of_each_preset_fits_beside_the_crm() {
 }
 
 #[test]
+fn the_crm_has_a_replica_for_each_worker_and_keeps_its_connections_beside_supabase() {
+    let crm = |platform: &str| {
+        let spec = parse_spec(&[platform, CRM].concat(), Catalogue::embedded()).spec.unwrap();
+        let inventory = ennead_model::Inventory::empty();
+        let context = ennead_components::Context {
+            fleet: &spec.fleet,
+            options: &spec.options,
+            inventory: &inventory,
+        };
+        let connections = ennead_components::postgres::shares(&context).named["crm"];
+        (spec.fleet.apps["crm-api"].replicas, connections)
+    };
+
+    let five = include_str!("../../../../examples/quickstart.toml");
+    for (text, replicas) in [(PRESETS[0].text, 3), (five, 2)] {
+        let (platform, block) = text.split_once("# [supabase]").unwrap();
+        let with_supabase = format!("{platform}[supabase]{}", block.replace("\n# ", "\n"));
+        assert_eq!([crm(text), crm(&with_supabase)], [(replicas, 240); 2]);
+    }
+}
+
+#[test]
 fn compact_stays_within_the_budget_of_the_plan() {
     // 270 USD, less 5 for each of its floating IPs, whose price the built-in list lacks.
     let text = ennead_spec::preset("compact").unwrap().text;
@@ -206,8 +228,10 @@ fn a_server_that_is_too_small_for_its_components_is_an_error() {
 
 #[test]
 fn the_hints_for_a_large_database_lead_to_a_spec_with_room() {
-    let hints = |rest: &str| {
-        let text = format!("{}\n{rest}", include_str!("../../../../examples/crm.toml"));
+    let hints = |keys: &str, tables: &str| {
+        let text = PRESETS[0]
+            .text
+            .replace("[components.postgres]", &format!("{tables}[components.postgres]\n{keys}"));
         let all = check(&parse_spec(&text, Catalogue::embedded())).into_iter();
         let codes = ["postgres-too-large", "postgres-no-restore", "backup-too-large"];
         let lacking = all.filter(|it| codes.contains(&it.code.as_str()));
@@ -217,22 +241,20 @@ fn the_hints_for_a_large_database_lead_to_a_spec_with_room() {
         let disk = |node| format!("[disks.{node}-backups]\nnode = {node:?}\nsize_gb = {size}\n");
         ["crm-svc-hil-1", "crm-svc-ash-1"].map(disk).concat()
     };
-    assert_eq!(hints(""), "");
+    assert_eq!(hints("", ""), "");
     // Twice this fits on 160 GB, but not beside the journal of a load balancer.
-    assert!(hints("[components.postgres]\nexpected_gb = 60").contains("disk_gb = 140"));
+    assert!(hints("expected_gb = 60", "").contains("disk_gb = 140"));
 
-    let first = hints("[components.postgres]\nexpected_gb = 2000");
+    let first = hints("expected_gb = 2000", "");
     assert!(first.contains("disk_gb = 4500") && first.contains("size_gb = 8700"), "{first}");
-    let followed =
-        format!("[components.postgres]\nexpected_gb = 2000\ndisk_gb = 4500\n{}", disks(8700));
-    assert_eq!(hints(&followed), "");
+    assert_eq!(hints("expected_gb = 2000\ndisk_gb = 4500", &disks(8700)), "");
 
     // Its backups outgrow the largest volume.
-    let larger = "[components.postgres]\nexpected_gb = 3000\ndisk_gb = 6700\n";
-    let second = hints(larger);
+    let larger = "expected_gb = 3000\ndisk_gb = 6700";
+    let second = hints(larger, "");
     assert!(second.contains("retention_days = 9") && second.contains("size_gb = 8900"), "{second}");
-    let followed = format!("{larger}[components.backup]\nretention_days = 9\n{}", disks(8900));
-    assert_eq!(hints(&followed), "");
+    let followed = format!("[components.backup]\nretention_days = 9\n{}", disks(8900));
+    assert_eq!(hints(larger, &followed), "");
 }
 
 #[test]

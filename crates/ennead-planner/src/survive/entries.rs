@@ -19,7 +19,7 @@ use super::times::{self, Formula};
 /// The properties of an entry that matter here.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PlacedEntry {
-    /// Its name in tables, for example `entry public`.
+    /// Its name in tables: `public address`, followed by the entry's own if there are several.
     pub name: String,
     /// Its floating IPs, one for each of its sites.
     pub addresses: Vec<Address>,
@@ -74,7 +74,10 @@ pub(super) fn place(fleet: &Fleet) -> Vec<PlacedEntry> {
     };
 
     let entries = fleet.entries.values().map(|entry| PlacedEntry {
-        name: format!("entry {}", entry.name),
+        name: match fleet.entries.len() {
+            1 => "public address".to_owned(),
+            _ => format!("public address ({})", entry.name),
+        },
         addresses: entry.sites.iter().map(|site| address(entry, site)).collect(),
         ttl_s: entry.dns.as_ref().map(|dns| dns.ttl_s),
         steers: entry.steering_dns().is_some(),

@@ -5,10 +5,11 @@ use serde::Serialize;
 
 use super::layout::Layout;
 use super::loss::{lose, part};
-use super::outcome::{Outcomes, SERVICES, Verdict};
+use super::outcome::{Outcome, Outcomes, Reason, SERVICES, Verdict};
 use super::promises::subsets;
 use super::report::Entry;
 use super::sequence::maintain;
+use super::services::Needs;
 
 /// A service's outcomes for every kind of loss.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -45,7 +46,9 @@ pub fn matrix(layout: &Layout) -> Matrix {
         kinds.push(lose(layout, *lost));
     }
 
-    let cuts = layout.partitions();
+    // As in the promise, a partition has two sides.
+    let mut cuts = layout.partitions();
+    cuts.retain(|(_, sides)| sides.len() == 2);
     if let Some(outcomes) = worst(cuts.iter().map(|(_, sides)| part(layout, sides))) {
         columns.push("partition".to_owned());
         kinds.push(outcomes);
@@ -62,7 +65,11 @@ pub fn matrix(layout: &Layout) -> Matrix {
         row(layout, name, promised, verdicts)
     });
     let others = layout.services.iter().enumerate().map(|(at, service)| {
-        let verdicts = kinds.iter().filter_map(|kind| kind.services.get(at).copied());
+        let is_application = service.needs != Needs::Majority;
+        let verdicts = kinds.iter().filter_map(|kind| {
+            let own = *kind.services.get(at)?;
+            Some(if is_application { own.worse(wait_for_database(layout, kind)) } else { own })
+        });
         row(layout, &service.name, service.promised, verdicts)
     });
     let entries = layout.entries.iter().enumerate().map(|(at, entry)| {
@@ -71,6 +78,18 @@ pub fn matrix(layout: &Layout) -> Matrix {
     });
 
     Matrix { columns, rows: base.chain(entries).chain(others).collect() }
+}
+
+/// Returns what happens to an application whose replicas run, but need to write to the database.
+fn wait_for_database(layout: &Layout, kind: &Outcomes) -> Verdict {
+    let outcome = match kind.writes.outcome {
+        _ if layout.members.is_empty() => Outcome::Up,
+        // The database's own row says what it loses.
+        Outcome::DataLost { .. } => Outcome::ByHand,
+        Outcome::ReadOnly => Outcome::Down,
+        outcome => outcome,
+    };
+    Verdict::new(outcome, Reason::WaitForDatabase)
 }
 
 fn worst(cases: impl Iterator<Item = Outcomes>) -> Option<Outcomes> {

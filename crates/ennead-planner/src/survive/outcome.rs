@@ -104,6 +104,8 @@ pub enum Reason {
         /// Number of servers that it needs.
         needed: usize,
     },
+    /// Applications run, but their database does not answer.
+    WaitForDatabase,
     /// An application may have lost all its replicas.
     NoReplica {
         /// The application's index.
@@ -217,6 +219,7 @@ impl Verdict {
                 let name = layout.service_name(at);
                 format!("{left} of {all} servers of {name} are left; it needs {needed}")
             }
+            Reason::WaitForDatabase => "those that use the database wait for it".to_owned(),
             Reason::NoReplica { at, lack } => pods::describe(layout, at, lack),
             Reason::DeadReplica(at) => format!(
                 "too little of Kubernetes is left to lead calls away from a lost replica of {}",
@@ -263,7 +266,7 @@ pub struct Outcomes {
 }
 
 /// The services that every platform has, in the order of [`Outcomes::verdicts`].
-pub const SERVICES: [&str; 4] = ["coordination", "database writes", "database reads", "entry"];
+pub const SERVICES: [&str; 4] = ["etcd", "database writes", "database reads", "load balancers"];
 
 impl Outcomes {
     /// Returns the verdicts in the order of [`SERVICES`].
@@ -282,7 +285,7 @@ impl Outcomes {
 
     /// Returns the first promised service that does not recover automatically.
     fn broken<'l>(&self, layout: &'l Layout) -> Option<(&'l str, Verdict)> {
-        let base = [("database writes", self.writes), ("entry", self.entry)];
+        let base = [("database writes", self.writes), ("load balancers", self.entry)];
         let entries = layout.entries.iter().zip(&self.entries);
         let entries = entries.map(|(entry, verdict)| (entry.name.as_str(), *verdict));
         let others = layout.services.iter().zip(&self.services).filter(|(it, _)| it.promised);

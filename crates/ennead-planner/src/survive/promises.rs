@@ -1,7 +1,7 @@
 //! Checks whether a layout keeps promises, and finds the smallest loss that breaks one.
 
 use ennead_spec::{Promise, preset_that_promises};
-use serde::Serialize;
+use serde::{Serialize, Serializer};
 
 use super::layout::Layout;
 use super::loss::{lose, part};
@@ -12,8 +12,9 @@ use super::set::Servers;
 /// Whether a promise is kept.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Kept {
-    /// Its name, as in a spec.
-    pub promise: String,
+    /// In JSON, its name as in a spec.
+    #[serde(serialize_with = "by_name")]
+    pub promise: Promise,
     pub kept: bool,
     /// The smallest loss that breaks it, as a sentence without a full stop; empty if it is kept.
     pub counterexample: String,
@@ -25,6 +26,10 @@ pub struct Kept {
     pub remedy: Option<&'static str>,
     /// A preset that keeps it, if this layout does not.
     pub preset: Option<&'static str>,
+}
+
+fn by_name<S: Serializer>(promise: &Promise, to: S) -> Result<S::Ok, S::Error> {
+    to.collect_str(promise)
 }
 
 /// Checks all promises that a spec with this layout can make.
@@ -60,7 +65,7 @@ pub fn judge(layout: &Layout, promise: &Promise) -> Kept {
     Kept {
         preset: preset.map(|preset| preset.name),
         remedy: broken.as_ref().and_then(|it| it.remedy),
-        promise: promise.to_string(),
+        promise: promise.clone(),
         kept: broken.is_none(),
         counterexample: counterexample.unwrap_or_default(),
         summary: broken.map(|it| it.summary).unwrap_or_default(),

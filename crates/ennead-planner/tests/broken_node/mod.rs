@@ -10,7 +10,7 @@ use super::stand_in::stand_ins;
 
 /// Returns a running platform, and its three database nodes.
 fn running() -> (Operator, [NodeName; 3]) {
-    let operator = super::crm();
+    let operator = super::crm_with_three_databases();
     run(operator.up());
     let names: Vec<_> =
         operator.fleet.running(components::POSTGRES).map(|it| it.name.clone()).collect();

@@ -61,6 +61,9 @@ fn of_key(key: &Key) -> Value {
             json!({ "type": ["string", "array"], "items": { "type": "string" } })
         }
         "boolean or string" => json!({ "type": ["boolean", "string"] }),
+        r#"integer or "workers""# => {
+            json!({ "anyOf": [{ "type": "integer", "minimum": 0 }, { "const": "workers" }] })
+        }
         "table" => json!({ "type": "object" }),
         "table of strings" => table("string"),
         "table of integers" => table("integer"),

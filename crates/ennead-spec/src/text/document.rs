@@ -140,7 +140,7 @@ fn syntax_finding(text: &str, lines: &Lines<'_>, error: &toml::de::Error) -> Fin
 
         let message = format!("duplicate key {key:?} ({position})");
         return Finding::error("duplicate-name", place, message)
-            .hint("rename or remove one of the two");
+            .hint("keep one of the two; of two tables, move the keys into one");
     }
 
     Finding::error("syntax", position.to_string(), format!("{message} ({position})"))

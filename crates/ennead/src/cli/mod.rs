@@ -232,9 +232,15 @@ pub(crate) struct InitArgs {
     pub(crate) schema: bool,
 }
 
+impl InitArgs {
+    /// A former preset, whose promise `default` now keeps.
+    pub(crate) const ANY_TWO: &str = "any-two";
+}
+
 fn preset_parser() -> PossibleValuesParser {
     let value = |preset: &ennead_spec::Preset| PossibleValue::new(preset.name).help(preset.summary);
-    PossibleValuesParser::new(ennead_spec::PRESETS.iter().map(value).collect::<Vec<_>>())
+    let former = PossibleValue::new(InitArgs::ANY_TWO).hide(true);
+    PossibleValuesParser::new(ennead_spec::PRESETS.iter().map(value).chain([former]))
 }
 
 /// Arguments of `check`.

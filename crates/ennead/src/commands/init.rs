@@ -21,6 +21,9 @@ const HEADER: [&str; 7] =
 const LEGEND: &str = "\
 Prices are Hetzner's for servers and their addresses, without VAT, traffic and buckets. \"from\" means
 that floating IPs add 3 EUR each. \"ask first\" means that Hetzner may have to raise your limits.";
+const ANY_TWO_NOTICE: &str = "\
+`any-two` is now `default`, whose commits do not wait for the other coast. To keep every commit when
+Ashburn is lost, as `any-two` did, set `synchronous_node_count = 3` in [components.postgres].";
 
 /// Writes the spec. Replaces an existing one only with `--force`.
 pub(crate) fn run(global: &Global, args: &InitArgs) -> Result<Exit, CommandError> {
@@ -49,6 +52,9 @@ pub(crate) fn run(global: &Global, args: &InitArgs) -> Result<Exit, CommandError
     ui::say(format!("\n{LEGEND}\nThe lab is free."));
     if args.preset.is_none() {
         ui::say("To choose another preset: ennead init --force --preset NAME");
+    }
+    if args.preset.as_deref() == Some(InitArgs::ANY_TWO) {
+        ui::say(ANY_TWO_NOTICE);
     }
     ui::say(format!("Wrote {path} from `{}`. Next: ennead --spec {path} check", chosen.name));
     Ok(Exit::Done)

@@ -115,7 +115,7 @@ fn dashboard_of(app: &App) -> Value {
     if let Some(panels) = dashboard["panels"].as_array_mut() {
         panels.retain(|panel| {
             (panel["needs"] != "route" || app.route.is_some())
-                && (panel["needs"] != "metrics" || app.metrics.is_some())
+                && (panel["needs"] != "metrics" || slowest(app).is_some())
         });
     }
     dashboard

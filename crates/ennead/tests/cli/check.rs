@@ -6,15 +6,17 @@ use crate::support::{Answer, Exit, Place, preset};
 fn check_shows_what_a_layout_survives() {
     let place = Place::new("cli", preset("default"));
     let answer = place.run("check --survive").succeeds();
-    for words in
-        ["SERVICE", "database writes", "cannot promise any-site", "The preset `europe` can"]
-    {
-        assert!(answer.out.contains(words), "{words}: {answer:?}");
+    let (promises, _) = answer.out.split_once("SERVICE").unwrap();
+    let (kept, broken) = promises.split_once("cannot promise site:ash").unwrap();
+    for name in ["any-one-server", "any-two-servers", "site:hil", "partition", "maintenance"] {
+        assert!(kept.contains(name), "{name}: {answer:?}");
     }
+    assert!(broken.contains("The preset `europe`"), "{answer:?}");
+    assert_eq!(answer.out.matches("cannot promise").count(), 1, "{answer:?}");
 
     let survival = place.run("check --survive --json").succeeds().json();
     let promise = &survival["promises"][1];
-    assert_eq!((&promise["promise"], &promise["kept"]), (&"any-two-servers".into(), &false.into()));
+    assert_eq!((&promise["promise"], &promise["kept"]), (&"any-two-servers".into(), &true.into()));
     assert_eq!(survival["matrix"]["columns"][0], "any server");
     assert!(survival["matrix"]["rows"][1]["cells"][0]["reason"].is_string());
 }

@@ -87,12 +87,19 @@ fn init_compares_the_presets() {
         "staging 2 shared nbg1 from 66 all nothing fits",
         "seed 3 shared fsn1 71 database 1 server fits",
         "europe 5 shared fsn1 hel1 nbg1 from 156 all 1 server, any site fits",
-        "any-two 9 dedicated ash hil from 932 all 2 servers, site hil ask first",
+        "default 9 dedicated ash hil from 932 all 2 servers, site hil ask first",
     ] {
         assert!(rows.iter().any(|line| line == row), "{output}");
     }
     let mut table = output.lines().take_while(|line| !line.is_empty());
     assert!(table.all(|line| line.len() <= 100), "{output}");
+}
+
+#[test]
+fn the_former_preset_any_two_writes_the_default_and_says_what_differs() {
+    let place = Place::new("cli", "");
+    place.run("init --force --preset any-two").succeeds().says("`synchronous_node_count = 3`");
+    assert!(place.spec().ends_with(preset("default")));
 }
 
 #[test]

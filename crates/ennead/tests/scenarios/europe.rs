@@ -132,7 +132,7 @@ fn addresses(lab: &TestLab) -> BTreeMap<String, (String, String)> {
 }
 
 /// Returns the addresses in the entry's DNS record.
-fn named(lab: &TestLab) -> Vec<String> {
+pub(super) fn named(lab: &TestLab) -> Vec<String> {
     let answer = ask(lab, "zones/example.com/rrsets/app/A");
     let records = answer["rrset"]["records"].as_array().unwrap();
     records.iter().map(|it| it["value"].as_str().unwrap().to_owned()).collect()

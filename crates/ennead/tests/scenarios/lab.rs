@@ -50,6 +50,12 @@ impl Platform {
         Self { name, spec: spec.to_owned(), options }
     }
 
+    /// Returns the number of servers in its spec.
+    pub(super) fn servers(&self) -> usize {
+        let parsed = ennead_spec::parse_spec(&self.spec, ennead_model::Catalogue::embedded());
+        parsed.spec.map_or(0, |spec| spec.fleet.nodes.len())
+    }
+
     /// Returns the path of the link that points to the platform's place while it is kept.
     fn link(&self) -> PathBuf {
         in_repository(&format!("target/test/kept-{}", self.name))

@@ -45,6 +45,7 @@ mod migrations;
 mod monitoring;
 mod move_in;
 mod neighbours;
+mod nine;
 mod old_keys;
 mod operator;
 mod ordinary_machine;
@@ -125,6 +126,7 @@ const SCENARIOS: &[Scenario] = &[
     ("operator", operator::checks),
     ("gray", gray::checks),
     ("drills", drills::checks),
+    ("nine", nine::checks),
     ("stock-debian", stock_debian::checks),
     ("fresh-debian", fresh_debian::checks),
     ("ordinary-machine", ordinary_machine::checks),
@@ -150,6 +152,7 @@ fn main() -> ExitCode {
     let mut scenarios: Vec<_> = SCENARIOS.iter().map(|(name, checks)| (*name, checks())).collect();
     expect_the_list_to_agree(&scenarios);
     expect_a_check_for_every_drill(&scenarios);
+    expect_the_plan_to_name_real_checks(&scenarios);
 
     if !std::env::args().any(|it| it == "--catalogue" || it.starts_with("--platform=")) {
         return ExitCode::SUCCESS;
@@ -185,4 +188,26 @@ fn expect_a_check_for_every_drill(scenarios: &[(&str, Checks)]) {
         let is_run = checks().any(|check| check.drill == Some(drill.name));
         assert!(is_run, "no scenario runs the drill {}: add it with `Checks::drill`", drill.name);
     }
+}
+
+/// `plan.md` writes `` `SCENARIO: NAME` on SERVERS ``, with the scenario's first number of servers.
+fn expect_the_plan_to_name_real_checks(scenarios: &[(&str, Checks)]) {
+    let pieces: Vec<&str> = include_str!("../../../../docs/reference/plan.md").split('`').collect();
+    let (mut named, mut wrong) = (0, Vec::new());
+
+    for pair in pieces[1..].chunks(2) {
+        let Some((scenario, name)) = pair[0].split_once(": ") else { continue };
+        let checks = scenarios.iter().find(|(it, _)| *it == scenario).map(|(_, checks)| checks);
+        named += 1;
+        match checks.filter(|it| it.list.iter().any(|check| check.name == name)) {
+            None => wrong.push(format!("there is no check `{}`", pair[0])),
+            Some(checks) => {
+                let servers = checks.platform.servers();
+                if !pair[1].starts_with(&format!(" on {servers}")) {
+                    wrong.push(format!("`{}` runs on {servers} servers", pair[0]));
+                }
+            }
+        }
+    }
+    assert!(named > 0 && wrong.is_empty(), "docs/reference/plan.md: {wrong:#?}");
 }

@@ -13,7 +13,7 @@ const DATABASES: [&str; 3] = ["crm-ctrl-hil-1", "crm-ctrl-ash-1", "crm-ctrl-ash-
 const MONITOR: &str = "crm-app-ash-1";
 const WEBHOOK: &str = "\n[components.prometheus]\nwebhooks = [\"http://127.0.0.1:9911/alerts\"]\n";
 /// Prints the body of each request.
-const RECEIVER: &str = r#"import http.server
+pub(super) const RECEIVER: &str = r#"import http.server
 
 class Receiver(http.server.BaseHTTPRequestHandler):
     def do_POST(self):

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use super::core::{sql, visit_at};
+use super::core::sql;
 use super::lab::{TestLab, wait_until};
 use crate::support::command_output;
 
@@ -17,50 +17,73 @@ impl Drop for Stop<'_> {
     }
 }
 
-/// Makes a change while a visitor writes through each site in turn, without retries. Fails if an
-/// acknowledged row is lost, or if a site does not write afterwards. Pauses depend on this machine,
-/// so they are only printed.
-pub(super) fn while_writing(lab: &TestLab, change: impl FnOnce()) {
-    let (addresses, stop) = (lab.addresses(), AtomicBool::new(false));
-    let write_at = |address: &str| {
-        let (mut acknowledged, mut failed, mut longest) = (Vec::new(), 0, Duration::ZERO);
-        let (begun, mut last) = (Instant::now(), Instant::now());
+/// A visitor of an application.
+pub(super) struct Visitor<'a> {
+    /// Writes once at an address. Returns the row's ID, or the answer if it was not acknowledged.
+    pub(super) write: &'a (dyn Fn(&str) -> Result<String, String> + Sync),
+    /// Returns the IDs of all rows, one on each line.
+    pub(super) stored: &'a dyn Fn() -> String,
+}
 
-        while !stop.load(Ordering::Relaxed) {
-            match write(address) {
-                Ok(id) => {
-                    acknowledged.push(id);
-                    (longest, last) = (longest.max(last.elapsed()), Instant::now());
-                }
-                Err(answer) => {
-                    failed += 1;
-                    println!("{address} after {} s: {answer:.140}", begun.elapsed().as_secs());
-                }
-            }
-            std::thread::sleep(Duration::from_millis(500));
+impl Visitor<'_> {
+    /// Makes a change while the visitor writes through each site, without retries. Fails if an
+    /// acknowledged row is lost, or if a site does not write afterwards. Pauses depend on this
+    /// machine, so they are only printed.
+    pub(super) fn during(&self, lab: &TestLab, change: impl FnOnce()) {
+        let (addresses, stop, write) = (lab.addresses(), AtomicBool::new(false), self.write);
+        let acknowledged: Vec<Vec<String>> = std::thread::scope(|scope| {
+            let writers = addresses.iter().map(|it| scope.spawn(|| write_until(&stop, write, it)));
+            let writers: Vec<_> = writers.collect();
+            let stop = Stop(&stop);
+            change();
+            drop(stop);
+            writers.into_iter().map(|writer| writer.join().unwrap()).collect()
+        });
+
+        let stored = (self.stored)();
+        let stored: BTreeSet<&str> = stored.lines().collect();
+        for (address, ids) in addresses.iter().zip(acknowledged) {
+            assert!(!ids.is_empty(), "{address} has acknowledged no write");
+            let lost: Vec<_> = ids.iter().filter(|id| !stored.contains(id.as_str())).collect();
+            assert!(lost.is_empty(), "writes that {address} has acknowledged are lost: {lost:?}");
+            wait_until("each site writes", || write(address).is_ok());
         }
-
-        let writes = acknowledged.len();
-        println!("{address}: {writes} writes, {failed} failed, longest pause {longest:.1?}");
-        acknowledged
-    };
-
-    let acknowledged: Vec<Vec<String>> = std::thread::scope(|scope| {
-        let writers: Vec<_> = addresses.iter().map(|it| scope.spawn(|| write_at(it))).collect();
-        let stop = Stop(&stop);
-        change();
-        drop(stop);
-        writers.into_iter().map(|writer| writer.join().unwrap()).collect()
-    });
-
-    let stored = sql(lab, "SELECT extract(epoch FROM at) FROM visits");
-    let stored: BTreeSet<&str> = stored.lines().collect();
-    for (address, ids) in addresses.iter().zip(acknowledged) {
-        assert!(!ids.is_empty(), "{address} has acknowledged no write");
-        let lost: Vec<_> = ids.iter().filter(|id| !stored.contains(id.as_str())).collect();
-        assert!(lost.is_empty(), "writes that {address} has acknowledged are lost: {lost:?}");
-        wait_until("each site writes", || visit_at(address, 60).ends_with(" visits\n"));
     }
+}
+
+/// Returns the IDs of the acknowledged writes.
+fn write_until(
+    stop: &AtomicBool,
+    write: impl Fn(&str) -> Result<String, String>,
+    address: &str,
+) -> Vec<String> {
+    let (mut acknowledged, mut failed, mut longest) = (Vec::new(), 0, Duration::ZERO);
+    let (begun, mut last) = (Instant::now(), Instant::now());
+
+    while !stop.load(Ordering::Relaxed) {
+        match write(address) {
+            Ok(id) => {
+                acknowledged.push(id);
+                (longest, last) = (longest.max(last.elapsed()), Instant::now());
+            }
+            Err(answer) => {
+                failed += 1;
+                let answer = answer.trim().replace('\n', " ");
+                println!("{address} after {} s: {answer:.140}", begun.elapsed().as_secs());
+            }
+        }
+        std::thread::sleep(Duration::from_millis(500));
+    }
+
+    let writes = acknowledged.len();
+    println!("{address}: {writes} writes, {failed} failed, longest pause {longest:.1?}");
+    acknowledged
+}
+
+/// Makes a change while a visitor writes to the application `visits`: see [`Visitor::during`].
+pub(super) fn while_writing(lab: &TestLab, change: impl FnOnce()) {
+    let stored = || sql(lab, "SELECT extract(epoch FROM at) FROM visits");
+    Visitor { write: &write, stored: &stored }.during(lab, change);
 }
 
 /// Adds a visit. Returns its ID, or the answer if the write was not acknowledged.
@@ -73,6 +96,6 @@ fn write(address: &str) -> Result<String, String> {
     let answer = command_output("curl", &[&options[..], &request].concat());
     match answer.split_once(" visits\n") {
         Some((_, id)) => Ok(id.to_owned()),
-        None => Err(answer.trim().replace('\n', " ")),
+        None => Err(answer),
     }
 }

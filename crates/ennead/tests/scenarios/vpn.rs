@@ -55,7 +55,12 @@ pub(super) fn add_and_remove(lab: &TestLab) {
 
 /// Connects again, and returns the private addresses at which the database answers.
 pub(super) fn reached(lab: &TestLab, addresses: &[&str]) -> Vec<String> {
-    let ask = ["-ec", AS_ANNA, env!("CARGO_BIN_EXE_ennead"), "python3", "-c", ASK];
-    let output = lab.place.program("sh", &ask).args(addresses).output().unwrap();
-    Answer::from(output).succeeds().out.lines().map(str::to_owned).collect()
+    let answer = as_anna(lab, &[&["python3", "-c", ASK], addresses].concat());
+    answer.succeeds().out.lines().map(str::to_owned).collect()
+}
+
+/// Connects with `anna.conf`, and runs a command that can reach nothing else.
+pub(super) fn as_anna(lab: &TestLab, command: &[&str]) -> Answer {
+    let connect = ["-ec", AS_ANNA, env!("CARGO_BIN_EXE_ennead")];
+    lab.place.program("sh", &connect).args(command).output().unwrap().into()
 }

@@ -66,12 +66,16 @@ fn build(lab: &TestLab) {
     let mut bases = Command::new(in_repository("scripts/base-images"));
     run(bases.args(["python", "node", "nginx"])).succeeds();
 
-    // Copy, because a deploy follows no link out of the project.
-    let copy = r#"tar -C "$0" --exclude=node_modules --exclude=dist -c apps/crm | tar -x"#;
-    run(lab.place.program("sh", &["-c", copy]).arg(in_repository("."))).succeeds();
+    copy_the_crm(lab);
     lab.place.put("shop.py", include_str!("web/shop.py"));
     lab.place.put("job.py", include_str!("web/job.py"));
     lab.run("deploy --build-only").succeeds();
+}
+
+/// Copies, because a deploy follows no link out of the project.
+pub(super) fn copy_the_crm(lab: &TestLab) {
+    let copy = r#"tar -C "$0" --exclude=node_modules --exclude=dist -c apps/crm | tar -x"#;
+    run(lab.place.program("sh", &["-c", copy]).arg(in_repository("."))).succeeds();
 }
 
 fn run(command: &mut Command) -> Answer {

@@ -64,7 +64,7 @@ fn an_address_moves_only_within_its_network_zone() {
     assert_eq!(without(&layout, &["west-1", "east-1", "east-2"]), (Outcome::Down, reason));
 
     let kept = judge(&layout, &Promise::AnyOneServer);
-    let expected = "without west-1, entry public would be down: only west-1 can hold";
+    let expected = "without west-1, public address would be down: only west-1 can hold";
     assert!(kept.counterexample.starts_with(expected), "{kept:?}");
 }
 
@@ -101,7 +101,7 @@ fn the_matrix_and_the_times_include_each_entry() {
     let layout = with("[entries.public]\ncomponent = \"haproxy\"\ndns = \"app.example.com\"\n");
     let survival = survive(&layout);
 
-    let row = survival.matrix.rows.iter().find(|row| row.service == "entry public").unwrap();
+    let row = survival.matrix.rows.iter().find(|row| row.service == "public address").unwrap();
     assert!(row.promised);
     let cells: Vec<String> = row.cells.iter().map(|cell| cell.outcome.to_string()).collect();
     // Any server, any two, east, west, the partition, maintenance.

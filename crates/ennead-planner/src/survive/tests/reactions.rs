@@ -74,7 +74,7 @@ fn dns_changes_only_with_a_token() {
 fn an_address_needs_keepalived() {
     let layout = of(&["nbg1 etcd postgres pgbouncer haproxy"; 3], ENTRY);
     let broken = judge(&layout, &Promise::AnyOneServer);
-    assert_eq!(broken.summary, "even when nothing is lost, entry public would be down");
+    assert_eq!(broken.summary, "even when nothing is lost, public address would be down");
 }
 
 #[test]

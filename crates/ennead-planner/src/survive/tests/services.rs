@@ -66,6 +66,19 @@ fn the_matrix_has_a_row_for_each_service() {
 }
 
 #[test]
+fn applications_are_never_better_off_than_their_database() {
+    let matrix = matrix(&three(Needs::One));
+    let outcomes = |name: &str| -> Vec<Outcome> {
+        let row = matrix.rows.iter().find(|row| row.service == name).unwrap();
+        row.cells.iter().map(|cell| cell.outcome).collect()
+    };
+
+    let (writes, apps) = (outcomes("database writes"), outcomes("it"));
+    assert_eq!(apps[0], writes[0], "any server");
+    assert_eq!((writes[1], apps[1]), (Outcome::DataLost { up_to_s: 12 }, Outcome::ByHand));
+}
+
+#[test]
 fn maintenance_of_the_only_worker_loses_nothing_of_its_volumes() {
     let mut layout = super::layout(&[0, 0, 0, 0], &[0, 1, 2], &[0, 1, 2], &[0, 1, 2], 1);
     let others = layout.members;

@@ -8,8 +8,11 @@ use crate::survive::times::{
     CHECK_DOWN_MS, CHECK_FAST_MS, CHECK_MS, CHECK_TIMEOUT_MS, FALL, RISE, SENDER_TIMEOUT_S,
 };
 
+/// The plan's layout as it stands there, with three instances of the database.
 fn crm(synchronous: usize, text: impl Fn(&str) -> String) -> Layout {
-    let text = text(preset("default").unwrap().text);
+    let plan =
+        preset("default").unwrap().text.replace(r#"add = ["postgres", "pgbouncer", "guard"]"#, "");
+    let text = text(&plan);
     let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();
     let mut layout = Layout::of(&spec.fleet, &spec.options).unwrap();
     layout.synchronous = synchronous;
@@ -31,7 +34,7 @@ fn servers(layout: &Layout, names: &[&str]) -> Servers {
 }
 
 fn broken(layout: &Layout) -> Vec<String> {
-    judge_all(layout).into_iter().filter(|it| !it.kept).map(|it| it.promise).collect()
+    judge_all(layout).into_iter().filter(|it| !it.kept).map(|it| it.promise.to_string()).collect()
 }
 
 #[test]
@@ -51,6 +54,18 @@ fn the_plain_layout_does_not_survive_two_servers_or_its_larger_site() {
 fn five_voters_and_two_confirmations_survive_any_two_servers() {
     assert_eq!(broken(&nine(2)), ["any-site", "site:ash"]);
     assert_eq!(broken(&nine(1)), ["any-two-servers", "any-site", "site:ash"]);
+}
+
+#[test]
+fn the_default_keeps_every_commit_without_ashburn_only_with_three_confirmations() {
+    let spec = parse_spec(preset("default").unwrap().text, Catalogue::embedded()).spec.unwrap();
+    let mut layout = Layout::of(&spec.fleet, &spec.options).unwrap();
+    assert_eq!(broken(&layout), ["any-site", "site:ash"]);
+
+    let ash = layout.sites.iter().find(|(site, _)| site.as_str() == "ash").unwrap().1;
+    assert_eq!(lose(&layout, ash).writes.outcome, Outcome::DataLost { up_to_s: 12 });
+    layout.synchronous = 3;
+    assert_eq!(lose(&layout, ash).writes.outcome, Outcome::ReadOnly);
 }
 
 #[test]

@@ -1,8 +1,8 @@
 //! `ennead check --survive`: shows which failures the layout survives.
 
-use ennead_planner::survive::{Matrix, Outcome, Survival, survive};
+use ennead_planner::survive::{Kept, Matrix, Outcome, Survival, survive};
 use ennead_platform::survival::layout;
-use ennead_spec::Spec;
+use ennead_spec::{Promise, Spec};
 
 use crate::error::CommandError;
 use crate::ui::{self, Cell, Tone};
@@ -12,18 +12,41 @@ pub(super) fn compute(spec: &Spec) -> Result<Survival, CommandError> {
     Ok(survive(&layout(spec)?))
 }
 
-/// Prints how each fault affects each service, which of two sites matters, what volumes lose, and
-/// each promise that the layout breaks.
+/// Prints the promises that hold, those that do not, and what each kind of loss does to services.
 pub(super) fn print(survival: &Survival) {
+    let promises = worth_saying(survival);
+    let (kept, broken): (Vec<&Kept>, Vec<&Kept>) = promises.iter().partition(|it| it.kept);
+
+    if !kept.is_empty() {
+        ui::line("This layout recovers by itself, and loses no acknowledged write, from:");
+        for it in kept {
+            let name = ui::paint(&it.promise.to_string(), Tone::Good);
+            ui::line(format!("  {:<32} {name}", failure(&it.promise)));
+        }
+        ui::line("");
+    }
+
+    for it in broken {
+        let name = ui::paint(&it.promise.to_string(), Tone::Bad);
+        ui::line(format!("This layout cannot promise {name}: {}.", it.summary));
+        if let Some(site) = &survival.larger_site
+            && it.promise == Promise::Site(site.clone())
+        {
+            ui::line(format!(
+                "  {site} has etcd's majority, so 99.99 % availability depends on it."
+            ));
+        }
+        if let Some(preset) = it.preset {
+            ui::line(format!("  The preset `{preset}` survives that."));
+        }
+        ui::line("");
+    }
+
     table(&survival.matrix);
     ui::line("");
-
-    if let Some(site) = &survival.larger_site {
-        ui::line(format!(
-            "With two sites, 99.99 % availability depends on the larger one, {site}: it has \
-             etcd's majority, so the other cannot take over by itself."
-        ));
-    }
+    ui::line(
+        "Each cell is the worst case, and its time an upper limit. `ennead drill` measures it.",
+    );
 
     for (volume, seconds) in &survival.unsynced_s {
         let loss = match seconds {
@@ -32,12 +55,34 @@ pub(super) fn print(survival: &Survival) {
         };
         ui::line(format!("If its worker loses power, the volume {volume} loses {loss}."));
     }
+}
 
-    for broken in survival.promises.iter().filter(|it| !it.kept) {
-        let preset = broken.preset.map(|name| format!(" The preset `{name}` can."));
-        let name = ui::paint(&broken.promise, Tone::Bad);
-        let preset = preset.unwrap_or_default();
-        ui::line(format!("This layout cannot promise {name}: {}.{preset}", broken.summary));
+/// Returns the promises without those that only repeat another, or do not apply to the layout.
+fn worth_saying(survival: &Survival) -> Vec<&Kept> {
+    let all = &survival.promises;
+    let holds = |promise: Promise| all.iter().any(|it| it.promise == promise && it.kept);
+    let sites = all.iter().filter(|it| matches!(it.promise, Promise::Site(_))).count();
+
+    let says_something = |it: &&Kept| match it.promise {
+        Promise::AnyOneServer | Promise::Maintenance => true,
+        Promise::AnyTwoServers => holds(Promise::AnyOneServer),
+        Promise::AnySite => it.kept,
+        Promise::Site(_) => !holds(Promise::AnySite),
+        Promise::Partition => sites > 1,
+    };
+    let mut chosen: Vec<&Kept> = all.iter().filter(says_something).collect();
+    chosen.sort_by_key(|it| &it.promise);
+    chosen
+}
+
+fn failure(promise: &Promise) -> String {
+    match promise {
+        Promise::AnyOneServer => "the loss of any server".to_owned(),
+        Promise::AnyTwoServers => "the loss of any two at once".to_owned(),
+        Promise::AnySite => "the loss of any site".to_owned(),
+        Promise::Site(site) => format!("the loss of site {site}"),
+        Promise::Partition => "a partition into two sides".to_owned(),
+        Promise::Maintenance => "maintenance of each server".to_owned(),
     }
 }
 

@@ -7,10 +7,11 @@ use crate::support::Answer;
 
 const PASSWORD: &str = "only-for-tests";
 
-/// Returns the CRM's tables, without a cache, and with a model that takes three minutes.
+/// Returns the CRM's tables: one API without a cache, and a model that takes three minutes.
 pub(super) fn tables() -> String {
     include_str!("../../../../../apps/crm/apps.toml")
-        .replace("cache = true", "replicas = 1")
+        .replace("cache = true", "")
+        .replacen(r#"replicas = "workers""#, "replicas = 1", 1)
         .replace("{ LLM_URL", r#"{ VERSION = "crm-agents-1", LLM_TIMEOUT_SECONDS = "300", LLM_URL"#)
         .replace("[apps.crm-model]", "[apps.crm-model]\nenvironment = { ANSWER_SECONDS = \"180\" }")
 }

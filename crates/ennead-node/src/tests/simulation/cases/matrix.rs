@@ -40,10 +40,10 @@ const RESERVE: u64 = 360;
 
 /// The beginnings of the names of cases whose visitors wait for a person, and the words with which
 /// `limits.md` says so.
-const LIMITS: [(&[&str], &str); 6] = [
+const LIMITS: [(&[&str], &str); 5] = [
     (&["staging:"], "the one without failover"),
     (
-        &["default: SiteLoss ash", "any-two: SiteLoss ash", "compact: SiteLoss ash"],
+        &["default: SiteLoss ash", "compact: SiteLoss ash"],
         "the loss of the one with etcd's majority",
     ),
     (
@@ -56,14 +56,6 @@ const LIMITS: [(&[&str], &str); 6] = [
             "europe: Flapping crm-app-nbg-1",
         ],
         "only with two other guards in its site",
-    ),
-    (
-        &[
-            "any-two: Loss(20) crm-ctrl",
-            "any-two: Flood crm-ctrl",
-            "any-two: Flapping crm-ctrl-ash-2",
-        ],
-        "waits for both replicas",
     ),
     (&["seed: StalledDisk seed-1", "seed: Loss(20) seed-1"], "Without guards"),
     (&["europe: Loss(20) crm-ctrl-nbg-1"], "and its site another load balancer"),
