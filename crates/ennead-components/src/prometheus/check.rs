@@ -27,6 +27,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         }
     }
 
+    findings.extend(check_receivers(options));
     findings.extend(options.remote_write.as_ref().and_then(check_store));
 
     if options.disk_gib == 0 {
@@ -41,13 +42,51 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         findings.push(finding.hint("`ennead console` shows the same dashboards without it"));
     }
 
-    let has_receiver =
-        !options.webhooks.is_empty() || options.slack.is_some() || options.email.is_some();
+    let has_receiver = options.pagerduty || receivers(options).iter().any(|(_, is_set)| *is_set);
     if !has_receiver && context.fleet.running(NAME).next().is_some() {
         let message = "nobody is notified of alerts";
-        let hint =
-            "set `email`, `slack` or `webhooks`; until then, only `ennead alerts` shows alerts";
+        let hint = "set `email`, `slack`, `webhooks` or `pagerduty`; until then, only `ennead alerts` shows alerts";
         findings.push(Finding::note("alerts-unheard", "components.prometheus", message).hint(hint));
+    }
+    findings
+}
+
+/// Returns the receivers that can get all alerts, and whether each is set.
+fn receivers(options: &Options) -> [(&'static str, bool); 3] {
+    [
+        ("webhooks", !options.webhooks.is_empty()),
+        ("slack", options.slack.is_some()),
+        ("email", options.email.is_some()),
+    ]
+}
+
+fn check_receivers(options: &Options) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut refuse = |field: &str, message: String, hint: &str| {
+        let place = format!("components.prometheus.{field}");
+        findings.push(Finding::error("prometheus-receiver", place, message).hint(hint));
+    };
+
+    for name in &options.critical_only {
+        if !receivers(options).contains(&(name, true)) {
+            let hint =
+                "name `webhooks`, `slack` or `email`; `pagerduty` only ever gets critical alerts";
+            refuse(
+                "critical_only",
+                format!("{name:.40?} is not a receiver that is set here"),
+                hint,
+            );
+        }
+    }
+
+    let Some(email) = &options.email else { return findings };
+    if email.server.rsplit_once(':').is_none_or(|(_, port)| port.parse::<u16>().is_err()) {
+        let hint = "add it, as in mail.example.com:587";
+        refuse("email.server", format!("{:?} has no port", email.server), hint);
+    }
+    if !email.from.contains('@') {
+        let hint = "write one such as alerts@example.com";
+        refuse("email.from", format!("{:?} is not an e-mail address", email.from), hint);
     }
     findings
 }

@@ -103,6 +103,7 @@ struct AlertsConfig<'a> {
     webhooks: Vec<String>,
     slack: Option<String>,
     heartbeat: Option<String>,
+    pagerduty: Option<Ref>,
     options: &'a Options,
 }
 
@@ -336,6 +337,7 @@ fn scraped(context: &Context<'_>, own: &Node) -> (Vec<NodeAction>, Vec<String>) 
 const WEBHOOK_SECRET: &str = "alerts-webhook";
 const SLACK_SECRET: &str = "alerts-slack";
 const HEARTBEAT_SECRET: &str = "alerts-heartbeat";
+const PAGERDUTY_SECRET: &str = "alerts-pagerduty";
 const EMAIL_SECRET: &str = "alerts-email";
 /// Placeholder for a secret in a URL of the spec.
 const PLACEHOLDER: &str = "{secret}";
@@ -349,6 +351,7 @@ fn alerts_config<'a>(platform: &'a str, options: &'a Options) -> AlertsConfig<'a
         webhooks: options.webhooks.iter().map(|url| filled(url, WEBHOOK_SECRET)).collect(),
         slack: options.slack.as_ref().map(|url| filled(url, SLACK_SECRET)),
         heartbeat: options.heartbeat.as_ref().map(|url| filled(url, HEARTBEAT_SECRET)),
+        pagerduty: options.pagerduty.then(|| Ref::new(RefKind::Secret, PAGERDUTY_SECRET)),
         options,
     }
 }
@@ -374,6 +377,7 @@ fn secrets(options: &Options) -> Vec<SecretRequest> {
         (options.webhooks.iter().any(has_secret), WEBHOOK_SECRET, "secret part of `webhooks`"),
         (options.slack.iter().any(has_secret), SLACK_SECRET, "secret part of `slack`"),
         (options.heartbeat.iter().any(has_secret), HEARTBEAT_SECRET, "secret part of `heartbeat`"),
+        (options.pagerduty, PAGERDUTY_SECRET, "integration key of PagerDuty"),
     ]
     .into_iter()
     .filter(|(is_needed, ..)| *is_needed)

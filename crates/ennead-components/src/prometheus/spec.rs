@@ -30,6 +30,12 @@ pub struct Options {
     pub heartbeat: Option<String>,
     /// Alerts by e-mail. Default none. Effect of a change: restart.
     pub email: Option<Email>,
+    /// Whether PagerDuty gets the critical alerts. The secret `alerts-pagerduty` is the integration
+    /// key of a service with its Events API v2. Default false. Effect of a change: restart.
+    pub pagerduty: bool,
+    /// The receivers that get only critical alerts: `webhooks`, `slack` or `email`. Default none.
+    /// Effect of a change: restart.
+    pub critical_only: Vec<String>,
     /// Another store that gets a copy of all metrics. Default none. Effect of a change: restart.
     pub remote_write: Option<RemoteWrite>,
     /// A group of Prometheus' rules for each application with an `alerts.yml` in its `source`.
@@ -70,6 +76,20 @@ pub struct Email {
     pub user: Option<String>,
 }
 
+impl Options {
+    /// Returns whether one of the receivers gets the alerts of a severity.
+    pub(super) fn sends(&self, receiver: &str, severity: &str) -> bool {
+        severity == "critical" || !self.critical_only.iter().any(|it| it == receiver)
+    }
+}
+
+impl Email {
+    /// Returns the name with which Alertmanager greets the mail server. Many refuse `localhost`.
+    pub(super) fn greeting(&self) -> &str {
+        self.from.rsplit('@').next().unwrap_or_default().trim_end_matches('>')
+    }
+}
+
 impl Default for Options {
     fn default() -> Self {
         Self {
@@ -79,6 +99,8 @@ impl Default for Options {
             slack: None,
             heartbeat: None,
             email: None,
+            pagerduty: false,
+            critical_only: Vec::new(),
             remote_write: None,
             app_rules: BTreeMap::new(),
         }
