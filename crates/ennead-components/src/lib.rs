@@ -41,6 +41,7 @@ pub mod kubernetes;
 pub mod kubernetes_etcd;
 pub mod leaf;
 mod limits;
+pub mod liveness;
 pub mod logs;
 pub mod metrics;
 mod monitoring;

@@ -65,11 +65,56 @@ impl Process {
     }
 }
 
+/// Whether a process runs. It is equal to an earlier one only if the process has not run since.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Activity {
+    /// The letter of its state. Source: `proc_pid_stat`(5).
+    pub state: char,
+    /// Its CPU time, in hundredths of a second.
+    pub ticks: u64,
+    /// How often it has left a CPU.
+    pub switches: u64,
+}
+
+impl Activity {
+    /// Returns `None` if the process has ended.
+    pub fn of(id: u32) -> Option<Self> {
+        let stat = read(id, "stat")?;
+        let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
+        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
+
+        let status = read(id, "status")?;
+        let count = |line: &str| line.split_once("_ctxt_switches:")?.1.trim().parse::<u64>().ok();
+        let switches = status.lines().filter_map(count).sum();
+        Some(Self { state: fields[0].chars().next()?, ticks: field(14)? + field(15)?, switches })
+    }
+
+    /// Returns whether it runs, or only waits for a CPU.
+    pub fn wants_cpu(self) -> bool {
+        self.state == 'R'
+    }
+
+    pub fn is_stopped(self) -> bool {
+        matches!(self.state, 'T' | 't')
+    }
+}
+
+/// Returns the children of a process's main thread, the oldest first.
+pub fn children(id: u32) -> Vec<u32> {
+    let list = read(id, &format!("task/{id}/children")).unwrap_or_default();
+    list.split_whitespace().filter_map(|word| word.parse().ok()).collect()
+}
+
+/// Returns a process's title, as `ps` shows it.
+pub(crate) fn title(id: u32) -> String {
+    read(id, "cmdline").unwrap_or_default().replace('\0', " ")
+}
+
 /// Returns whether a process of PostgreSQL works in a directory, with one of `words` in its title.
 fn is_postgres(id: u32, directory: &str, words: &[&str]) -> bool {
     // In a sandbox, the same directory can have another path.
     let inode = |path: &str| Utf8Path::new(path).metadata().ok().map(|it| (it.dev(), it.ino()));
-    let title = read(id, "cmdline").unwrap_or_default();
+    let title = title(id);
 
     title.starts_with("postgres: ")
         && words.iter().any(|word| title.contains(word))

@@ -150,6 +150,11 @@ fn headline(it: &Platform) -> (Tone, String) {
         |tone| servers().filter(move |server| server.tone == tone).collect::<Vec<&Server>>();
     let has_alerts = it.alerts.as_ref().is_some_and(|alerts| !alerts.is_empty());
 
+    let critical = it.alerts.iter().flatten().find(|alert| alert.is_critical);
+    if let Some(alert) = critical.filter(|_| with_tone(Tone::Bad).is_empty()) {
+        return (Tone::Bad, alert.summary.trim_end_matches('.').to_owned());
+    }
+
     for (tone, complaint) in [(Tone::Bad, "have trouble"), (Tone::Warn, "need attention")] {
         match with_tone(tone).as_slice() {
             [] => {}

@@ -11,7 +11,7 @@ use serde::Serialize;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Serialize)]
 pub struct Traffic {
     requests_per_minute: f64,
-    /// Responses with a status of 500 or more.
+    /// Responses with a status of 500 or more, and requests that visitors gave up waiting for.
     errors_per_minute: f64,
     /// Mean time until the start of the response.
     answer_ms: f64,
@@ -37,12 +37,12 @@ impl Traffic {
 
 /// Returns the traffic of each application, by name; empty if no Prometheus answers.
 pub(super) async fn traffic(session: &Session) -> BTreeMap<String, Traffic> {
-    let rate = |codes: &str| {
-        format!("60 * sum by (proxy) (rate(haproxy_backend_http_responses_total{codes}[5m]))")
-    };
+    let per_minute = |rates: &str| format!("60 * sum by (proxy) ({rates})");
+    let errors = r#"rate(haproxy_backend_http_responses_total{code="5xx"}[5m])
+        or rate(ennead_route_abandoned_total[5m])"#;
     let expressions = [
-        named("requests", &rate("")),
-        named("errors", &rate(r#"{code="5xx"}"#)),
+        named("requests", &per_minute("rate(haproxy_backend_http_responses_total[5m])")),
+        named("errors", &per_minute(errors)),
         // A load balancer without requests reports 0.
         named("time", "1000 * max by (proxy) (haproxy_backend_response_time_average_seconds)"),
     ];

@@ -37,10 +37,40 @@ pub struct Heartbeat {
     /// Without the nodes that it has never heard: they may be new, or of an older version.
     hears: BTreeMap<NodeName, Link>,
     disk_stalls: bool,
+    #[serde(default)]
+    room: Room,
     /// The nodes whose heartbeats it gets, but not their probes. `None` from a guard that
     /// is too old to send probes.
     #[serde(default)]
     no_probes_from: Option<BTreeSet<NodeName>>,
+}
+
+/// How much space is free on the disk of a node's database.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Room {
+    /// Writes fail, or are about to.
+    Full,
+    /// Too little to take over from a full one, or unknown.
+    #[default]
+    Little,
+    Plenty,
+}
+
+impl Room {
+    /// Returns the room after a measurement, in bytes. `reserve` is what must stay free.
+    #[must_use]
+    pub fn after(self, free: u64, reserve: u64) -> Self {
+        // A disk at the limit must not send the primary back and forth.
+        let limit = if self == Self::Full { reserve } else { reserve / 2 };
+        if free < limit {
+            Self::Full
+        } else if free < 2 * reserve {
+            Self::Little
+        } else {
+            Self::Plenty
+        }
+    }
 }
 
 impl Heartbeat {
@@ -67,6 +97,8 @@ pub struct Heartbeats {
     guards: BTreeSet<NodeName>,
     senders: BTreeMap<NodeName, Sender>,
     blame: Blame,
+    /// The room on this node's own disk.
+    pub room: Room,
     /// Since when each link has dropped large packets, by its two ends in order.
     small_mtu: BTreeMap<[NodeName; 2], u64>,
 }
@@ -74,7 +106,7 @@ pub struct Heartbeats {
 impl Heartbeats {
     pub fn new(own: NodeName, guards: BTreeSet<NodeName>) -> Self {
         let (senders, small_mtu) = (BTreeMap::new(), BTreeMap::new());
-        Self { own, guards, senders, blame: Blame::default(), small_mtu }
+        Self { own, guards, senders, blame: Blame::default(), room: Room::default(), small_mtu }
     }
 
     /// Takes another node's heartbeat.
@@ -121,7 +153,7 @@ impl Heartbeats {
         }
         let number = self.senders.get(&self.own).map_or(0, |own| own.last.number + 1);
         let no_probes_from = Some(no_probes_from);
-        let heartbeat = Heartbeat { number, hears, disk_stalls, no_probes_from };
+        let heartbeat = Heartbeat { number, hears, disk_stalls, room: self.room, no_probes_from };
         self.received(now_ms, self.own.clone(), heartbeat.clone());
 
         let reports = self.reports(now_ms);
@@ -166,6 +198,12 @@ impl Heartbeats {
     pub fn stalled_disks(&self, now_ms: u64) -> BTreeSet<NodeName> {
         let stalled = self.recent(now_ms).filter(|(_, heartbeat)| heartbeat.disk_stalls);
         stalled.map(|(node, _)| node.clone()).collect()
+    }
+
+    /// Returns the nodes that say that they have this much room.
+    pub fn with_room(&self, now_ms: u64, room: Room) -> BTreeSet<NodeName> {
+        let nodes = self.recent(now_ms).filter(|(_, heartbeat)| heartbeat.room == room);
+        nodes.map(|(node, _)| node.clone()).collect()
     }
 
     fn recent(&self, now_ms: u64) -> impl Iterator<Item = (&NodeName, &Heartbeat)> {

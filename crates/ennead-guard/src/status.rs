@@ -61,6 +61,8 @@ pub struct Faults {
     pub bad_network: BTreeSet<NodeName>,
     /// The nodes whose network was bad for ten seconds in total, and has had no quiet minute since.
     pub unreliable: BTreeSet<NodeName>,
+    /// The nodes on which the database's disk is full.
+    pub full_disk: BTreeSet<NodeName>,
     /// The lasting faults of the last five minutes, for alerts.
     pub half_dead: Vec<(NodeName, Fault)>,
     /// The links that have dropped only large packets in the last five minutes, by their two ends.

@@ -34,7 +34,32 @@ pub async fn ask(resolvers: &[SocketAddr], query: &[u8]) -> Option<Vec<u8>> {
     None
 }
 
-async fn exchange(resolver: SocketAddr, query: &[u8]) -> std::io::Result<Vec<u8>> {
+/// Returns a query for the IPv4 addresses of a name, in wire format. Source: RFC 1035, 4.1.
+pub fn question(name: &str) -> Vec<u8> {
+    // An ID, the flag that asks for recursion, and one question.
+    let mut query = vec![0xe9, 0xad, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
+    for label in name.split('.') {
+        query.push(u8::try_from(label.len()).unwrap_or(u8::MAX));
+        query.extend(label.bytes());
+    }
+    query.extend([0, 0, 1, 0, 1]);
+    query
+}
+
+/// Returns whether any resolver says that a name exists, or that it does not.
+pub async fn resolves(name: &str) -> bool {
+    for resolver in resolvers() {
+        // The response codes `NOERROR` and `NXDOMAIN`.
+        let answer = ask(&[resolver], &question(name)).await.unwrap_or_default();
+        if answer.get(3).is_some_and(|flags| matches!(flags & 0xf, 0 | 3)) {
+            return true;
+        }
+    }
+    false
+}
+
+/// Sends a query once, and waits for its response without a limit.
+pub async fn exchange(resolver: SocketAddr, query: &[u8]) -> std::io::Result<Vec<u8>> {
     let any: IpAddr = if resolver.is_ipv4() {
         Ipv4Addr::UNSPECIFIED.into()
     } else {

@@ -50,7 +50,7 @@ pub use names::{
     AppName, BucketName, ComponentName, DatabaseName, EntryName, NameError, NodeName, PersonName,
     RouteName, SiteName, TierName, VolumeName,
 };
-pub use order::{Condition, NodeAction, NodeOrder, OnChange};
+pub use order::{Condition, NodeAction, NodeOrder, OnChange, Question};
 pub use outcome::{ActionReport, NodeReport, Outcome};
 pub use outline::{Changes, Outline};
 pub use plan::{Blocked, Gate, Notice, Plan, Risk, Step, StepAction, StepId, Task};

@@ -224,8 +224,26 @@ pub enum Condition {
         /// Text that standard output must contain.
         stdout_contains: Option<String>,
     },
+    /// A service begins to answer a question within four seconds.
+    Answers {
+        /// Its unit, for messages and restarts.
+        unit: String,
+        question: Question,
+        /// `ADDRESS:PORT`, or the path of HAProxy's socket.
+        address: String,
+    },
     /// All of these hold.
     All { of: Vec<Condition> },
+}
+
+/// What [`Condition::Answers`] asks, by the kind of service. A frozen one accepts connections.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Question {
+    Dns,
+    Haproxy,
+    Pgbouncer,
+    Tang,
 }
 
 impl NodeOrder {
@@ -356,6 +374,7 @@ impl Condition {
             Self::UnitActive { unit } => format!("{unit} is active"),
             Self::PathExists { path } => format!("{path} exists"),
             Self::Command { argv, .. } => format!("`{}` succeeds", brief(argv)),
+            Self::Answers { unit, .. } => format!("{unit} answers"),
             Self::All { of } => of.iter().map(Self::summary).collect::<Vec<_>>().join(" and "),
         }
     }

@@ -10,6 +10,7 @@ use futures::future::BoxFuture;
 use serde::{Deserialize, Serialize};
 
 use crate::action::Units;
+use crate::liveness::{self, ANSWER_MAX};
 use crate::problem::chain;
 
 /// Timeout for a TCP connection. Both ends are nodes. A round trip takes up to about 0.4 s, between
@@ -66,6 +67,13 @@ pub(crate) fn test_cached<'a>(
             },
             Condition::Command { argv, user, stdout_contains } => {
                 test_command(host, argv, user, stdout_contains.as_deref()).await
+            }
+            Condition::Answers { unit, question, address } => {
+                match timeout(ANSWER_MAX, liveness::ask(*question, address)).await {
+                    Some(Ok(())) => Tested::yes(format!("{unit} answers")),
+                    Some(Err(error)) => Tested::no(format!("{unit} at {address}: {error}")),
+                    None => Tested::no(format!("{unit} runs, but does not answer at {address}")),
+                }
             }
             Condition::All { of } => {
                 let unit = |part: &'a Condition| match part {

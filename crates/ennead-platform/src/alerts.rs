@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::prometheus;
+use ennead_model::Node;
 use ennead_terminal::error::CommandError;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -44,16 +45,36 @@ impl From<ActiveAlert> for Alert {
     }
 }
 
+impl Alert {
+    pub fn is_critical(&self) -> bool {
+        self.severity == "critical"
+    }
+}
+
 /// Returns the firing alerts from the first Alertmanager that answers. The most severe come first,
 /// then the oldest.
 pub async fn firing(session: &Session) -> Result<BTreeSet<Alert>, CommandError> {
+    let nodes: Vec<&Node> = session.spec().fleet.running(prometheus::NAME).collect();
+    if nodes.is_empty() {
+        return Err(CommandError::usage("no node runs prometheus")
+            .hint("list `prometheus` in the `components` of a tier"));
+    }
+
+    firing_on(session, nodes).await.map_err(|why| {
+        let message = format!("cannot find out which alerts are firing: {why}");
+        CommandError::failed(message).hint("see `ennead status`")
+    })
+}
+
+/// Like [`firing`], from these nodes. The error says why each has not answered.
+pub async fn firing_on(session: &Session, nodes: Vec<&Node>) -> Result<BTreeSet<Alert>, String> {
     let mut failures = Vec::new();
-    for node in session.spec().fleet.running(prometheus::NAME) {
+    for node in nodes {
         let answer = session.pool().run(&node.name, &prometheus::alerts_request(node)).await;
         let why = match answer {
             Ok(output) if output.success() => match read(&output.stdout) {
                 Ok(Some(alerts)) => return Ok(alerts),
-                Ok(None) => "no Prometheus reports to it".to_owned(),
+                Ok(None) => "no Prometheus reports to it, as for a moment after a start".to_owned(),
                 Err(error) => format!("its answer cannot be read: {error}"),
             },
             Ok(output) => output.stderr_tail(),
@@ -63,11 +84,9 @@ pub async fn firing(session: &Session) -> Result<BTreeSet<Alert>, CommandError> 
     }
 
     if failures.is_empty() {
-        return Err(CommandError::usage("no node runs prometheus")
-            .hint("list `prometheus` in the `components` of a tier"));
+        return Err("no node with prometheus answers".to_owned());
     }
-    let message = format!("cannot find out which alerts are firing: {}", failures.join("; "));
-    Err(CommandError::failed(message).hint("see `ennead status`"))
+    Err(failures.join("; "))
 }
 
 /// Parses Alertmanager's response. Returns `None` if there is no alert at all: one always fires, to

@@ -24,6 +24,11 @@ pub struct Status {
     /// Whether every node answers, every component is known to be healthy, nothing has drifted, no
     /// disk is full, and every application has its replicas.
     pub healthy: bool,
+    /// The critical alerts that fire, and are not silenced. They do not count for `healthy`,
+    /// because they outlast their cause. Empty until `ennead status` sets it.
+    pub critical_alerts: Vec<crate::alerts::Alert>,
+    /// Why it is unknown which alerts fire, although the platform has monitoring.
+    pub alerts_unknown: Option<String>,
     pub nodes: Vec<NodeStatus>,
     /// The applications that lack replicas, for example `web (1 of 2 ready)`; null if none does.
     pub short_of_replicas: Option<String>,
@@ -46,6 +51,13 @@ pub struct Status {
     /// The project's remaining requests to the cloud's API, as of the last response. `None` until
     /// `ennead status` sets it.
     pub api_requests_left: Option<u64>,
+}
+
+impl Status {
+    /// Returns whether it is healthy, and no critical alert fires or may fire.
+    pub fn is_well(&self) -> bool {
+        self.healthy && self.critical_alerts.is_empty() && self.alerts_unknown.is_none()
+    }
 }
 
 /// The state of a node and of its components.
@@ -132,6 +144,8 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         platform,
         endpoint,
         healthy: healthy && short_of_replicas.is_none(),
+        critical_alerts: Vec::new(),
+        alerts_unknown: None,
         nodes,
         short_of_replicas,
         other_version: other_version(spec, inventory),

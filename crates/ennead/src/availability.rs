@@ -18,8 +18,8 @@ const LATE_S: i64 = 600;
 /// Prints the node's time, and then its record.
 const READ: &str = r#"date +%s; [ ! -d "$0" ] || find "$0" -name '*.json' -exec cat {} +"#;
 const TOTALS: &str = "Every load balancer asks each application through each public address, and \
-    writes to the database. Time is down if none of them recorded an answer. What is left is for \
-    the whole period, in UTC.";
+    writes to the database. Time is down if none of them recorded an answer, or if most requests \
+    of real visitors failed for a minute. What is left is for the whole period, in UTC.";
 const OUTAGES: &str = "The newest first. If one of two addresses in DNS answered, half of an \
     outage's length counts as down.";
 

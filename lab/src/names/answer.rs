@@ -101,6 +101,10 @@ fn answer(zones: &Zones, query: &Query, response: &mut Message) -> ResponseCode 
     }
 
     let name = query.name().to_lowercase();
+    // No server of the lab finds the real cloud. Nodes test their resolver with this name.
+    if name.to_ascii() == "api.hetzner.cloud." {
+        return ResponseCode::NXDomain;
+    }
     let Some(zone) = zone_for(zones, &name) else { return ResponseCode::Refused };
     response.metadata.authoritative = true;
     walk(zone, &name, query.name(), kind, response)

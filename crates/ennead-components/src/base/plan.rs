@@ -133,8 +133,17 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration.finish.push(unit("ssh.service", OnChange::Reload, &watches));
 
     super::locks::declare(&mut declaration);
+    add_liveness(&mut declaration);
     boot_script(&mut declaration, "huge-pages", include_str!("templates/huge-pages"), None);
     declaration
+}
+
+/// Adds the daemon that runs the liveness probes of all components.
+fn add_liveness(to: &mut Declaration) {
+    let path = "/etc/systemd/system/ennead-liveness.service";
+    to.directories.push(directory(crate::liveness::DIRECTORY, "root", "root", 0o755));
+    to.files.push(file(path, include_str!("templates/ennead-liveness.service")));
+    to.units.push(unit("ennead-liveness.service", OnChange::Restart, &[path.into()]));
 }
 
 fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {

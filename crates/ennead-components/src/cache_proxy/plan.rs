@@ -1,11 +1,12 @@
 //! What the proxy needs on a worker.
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Question, Ref, RefKind, components};
 
 use crate::action::{directory, file, secret_file, tcp, unit, unit_off};
 use crate::haproxy::{CUT_SESSIONS, PAUSE_CHECKS};
 use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::liveness::Probe;
 use crate::render::render;
 use crate::valkey::{self, Cache};
 use crate::{Context, Declaration, PODS_ADDRESS, Peers, Priority, Usage};
@@ -64,7 +65,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
     let listens =
         |cache: &Cache| Condition::Tcp { address: format!("{PODS_ADDRESS}:{}", cache.port) };
-    let runs = Condition::UnitActive { unit: UNIT.to_owned() };
+    let probe = Probe::new(UNIT, Question::Haproxy, &format!("/run/{USER}/stats.sock"));
 
     Declaration {
         packages: vec!["haproxy".to_owned(), "iproute2".to_owned()],
@@ -77,6 +78,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         certificates: vec![leaf(context, node, &CERTIFICATE)],
         files: vec![
             secret_file(CONFIG_PATH, render(&config), "root", USER),
+            probe.file(),
             file(CUT_PATH, CUT_SESSIONS),
             file(PAUSE_PATH, PAUSE_CHECKS),
             file(&format!("/etc/systemd/system/{UNIT}"), render(&Service)),
@@ -84,7 +86,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         priorities: vec![(UNIT.to_owned(), Priority::Query)],
         units,
         ports: caches.iter().map(port).collect(),
-        health: Some(Condition::All { of: caches.iter().map(listens).chain([runs]).collect() }),
+        health: Some(Condition::All {
+            of: caches.iter().map(listens).chain([probe.condition]).collect(),
+        }),
         health_deadline_s: 30,
         ..Declaration::default()
     }

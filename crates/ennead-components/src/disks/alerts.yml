@@ -5,6 +5,7 @@ groups:
       - alert: DiskLocked
         expr: node_systemd_unit_state{name="ennead-disks.service", state="activating"} == 1
         for: 1m
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot unlock its disk, or lacks its volume"

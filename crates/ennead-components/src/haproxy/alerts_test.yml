@@ -26,3 +26,13 @@ tests:
       - expr: ALERTS{alertname="EntryCrashed", alertstate="firing"}
         eval_time: 9m
         exp_samples: [{ labels: 'ALERTS{alertname="EntryCrashed", alertstate="firing", instance="a1", name="haproxy-public.service", severity="warning"}', value: 1 }]
+  - name: one load balancer is enough to show that most visitors fail
+    interval: 15s
+    input_series:
+      - { series: 'ennead_route_fails{proxy="route_shop", instance="a1"}', values: "0 1x10" }
+      - { series: 'ennead_route_fails{proxy="route_shop", instance="a2"}', values: "0x11" }
+      - { series: 'ennead_route_fails{proxy="route_blog", instance="a1"}', values: "0x11" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="AppUnusable", alertstate="firing"}
+        eval_time: 1m
+        exp_samples: [{ labels: 'ALERTS{alertname="AppUnusable", alertstate="firing", app="shop", severity="critical"}', value: 1 }]

@@ -2,6 +2,8 @@
 //!
 //! It reads its files for each round, so neither a deploy nor a new password restarts it.
 
+use std::collections::BTreeMap;
+
 use askama::Template;
 use ennead_model::availability::DIRECTORY;
 use ennead_model::{
@@ -15,8 +17,14 @@ use crate::{Context, Declaration, Priority, postgres};
 
 /// The names of the routes to probe, as a JSON list.
 pub const PROBED_PATH: &str = "/etc/haproxy/probed.json";
+/// The database of each of them that has one, as a JSON object.
+pub const DATABASES_PATH: &str = "/etc/haproxy/probed-databases.json";
 /// The password of the role `app`. Without this file, the node does not probe the database.
 pub const PROBE_PASSWORD_PATH: &str = "/etc/haproxy/probe.password";
+/// Where the recorder gets the log lines of failed requests.
+pub const FAILURES_SOCKET: &str = "/run/ennead-availability/failures.sock";
+/// Where it writes its metrics, for the node exporter.
+pub const VISITORS_METRICS_PATH: &str = "/run/ennead-availability/visitors.prom";
 const USER: &str = "ennead-availability";
 const UNIT_NAME: &str = "ennead-availability.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-availability.service";
@@ -79,6 +87,10 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     let is_entry = web::entries(context.fleet, node).next().is_some();
     let routes = if is_entry { probed_routes(context.fleet) } else { Vec::new() };
     to.files.push(file(PROBED_PATH, format!("{}\n", serde_json::json!(routes))));
+    let apps = context.fleet.apps.values();
+    let databases: BTreeMap<_, _> =
+        apps.filter_map(|app| Some((&app.route.as_ref()?.name, app.database_name()?))).collect();
+    to.files.push(file(DATABASES_PATH, format!("{}\n", serde_json::json!(databases))));
 
     // A node with pods gets the password only if another of its components has it anyway.
     let has_password = [components::POSTGRES, components::PROMETHEUS]

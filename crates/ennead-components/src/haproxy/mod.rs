@@ -13,7 +13,10 @@ mod spec;
 mod tables;
 mod web;
 
-pub use availability::{PROBE_PASSWORD_PATH, PROBED_PATH, probed_routes};
+pub use availability::{
+    DATABASES_PATH, FAILURES_SOCKET, PROBE_PASSWORD_PATH, PROBED_PATH, VISITORS_METRICS_PATH,
+    probed_routes,
+};
 pub use limits::Limits;
 pub use plan::{DIRECT_PORT, READ_PORT, STATUS_PORT, WRITE_PORT};
 pub use public::PUBLIC_UNIT;

@@ -51,12 +51,12 @@ pub struct Return {
 }
 
 impl Return {
-    /// Returns whether the network of any instance is bad or unreliable. The primary may go to
-    /// another one than this, and a switchover needs the replicas.
-    async fn is_any_network_bad(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+    /// Returns whether the network of any instance is bad or unreliable, or its disk is full. The
+    /// primary may go to another one than this, and a switchover needs the replicas.
+    async fn is_any_unfit(&self, host: &dyn Host) -> Result<bool, ComponentError> {
         let file = host.read(STATUS_PATH.into()).await?.unwrap_or_default();
         let faults = Faults::in_file(&file, clock::now());
-        let mut bad = faults.bad_network.union(&faults.unreliable);
+        let mut bad = faults.bad_network.union(&faults.unreliable).chain(&faults.full_disk);
         Ok(bad.any(|node| self.nodes.is_empty() || self.nodes.contains(node)))
     }
 
@@ -68,7 +68,7 @@ impl Return {
         component: &str,
         is_possible: bool,
     ) -> Result<bool, ComponentError> {
-        let is_possible = is_possible && !self.is_any_network_bad(host).await?;
+        let is_possible = is_possible && !self.is_any_unfit(host).await?;
         let mark = format!("/run/ennead-{component}-may-return");
         let was_possible = host.read(mark.as_str().into()).await?.is_some();
         if is_possible != was_possible {

@@ -6,6 +6,7 @@ groups:
         expr: ennead_entry_works == 0
         # Measured every two minutes, so that a single failure does not fire.
         for: 4m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot take over the public address"
@@ -13,6 +14,7 @@ groups:
       - alert: LoadBalancerCutOff
         # No `for`: the daemon reports only a fault that has lasted.
         expr: ennead_entry_fit == 0
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot serve users well, because one of its networks fails"
@@ -20,6 +22,7 @@ groups:
       - alert: PublicCertificateEnds
         # Renewed when a third is left. Of 90 days, these are the last 22.
         expr: min by (name) (ennead_public_certificate_life_left) < 0.25
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "the certificate of {{ $labels.name }} is not renewed: {{ $value | humanizePercentage }} of its life is left"

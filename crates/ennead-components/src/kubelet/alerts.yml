@@ -8,6 +8,7 @@ groups:
           min by (instance) (node_filesystem_avail_bytes{mountpoint="/"} - 0.05 * node_filesystem_size_bytes)
           < max by (instance) (ennead_disk_reserve_bytes)
         for: 2m
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "the disk of {{ $labels.instance }} is so full that its pods will soon be evicted"

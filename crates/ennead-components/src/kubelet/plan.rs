@@ -6,7 +6,7 @@ use std::net::Ipv4Addr;
 use askama::Template;
 use camino::Utf8PathBuf;
 use ennead_model::fleet::Prefix;
-use ennead_model::{Condition, Fleet, Node, NodeAction, OnChange, components};
+use ennead_model::{Condition, Fleet, Node, NodeAction, OnChange, Question, components};
 
 use super::name_servers;
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
@@ -20,6 +20,7 @@ use crate::bypass::{self, Settings, Worker};
 use crate::kubernetes::k3s::JOIN_PORT;
 use crate::kubernetes::{self, API_PORT, Login, cluster_prefix};
 use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::liveness::Probe;
 use crate::render::render;
 use crate::{
     Certificate, Context, Declaration, Disruption, Endpoint, Interface, PODS_ADDRESS, Peers, Port,
@@ -349,7 +350,11 @@ fn serves(node: &Node) -> Condition {
     let routes = succeeds(&["busybox", "wget", "-q", "-T", "2", "-O", "/dev/null", &address]);
 
     let runs = |name: &str| Condition::UnitActive { unit: format!("{name}.service") };
-    Condition::All { of: vec![routes, runs("kube-dns"), runs("kube-api"), is_ready] }
+    Condition::All { of: vec![routes, dns_probe().condition, runs("kube-api"), is_ready] }
+}
+
+fn dns_probe() -> Probe {
+    Probe::new("kube-dns.service", Question::Dns, &format!("{PODS_ADDRESS}:53"))
 }
 
 /// Returns the interfaces for pods: one to the pods of other workers, and one for each pod of this
@@ -434,6 +439,7 @@ fn program_files(
         script(&path("fit-machine"), include_str!("templates/fit-machine")),
         file(&path("kube-proxy.yaml"), render(&ProxyConfig { pods: cluster_prefix() })),
         file(&path("Corefile"), render(&Names { address, local })),
+        dns_probe().file(),
         file(&path("kube-api.cfg"), render(&balancer)),
         file(&format!("{IMAGES_DIRECTORY}/hosts.toml"), render(&images)),
         file("/etc/containerd/config.toml", include_str!("templates/containerd.toml")),

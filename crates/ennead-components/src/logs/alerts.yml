@@ -6,6 +6,7 @@ groups:
         # `instance` is the sending node, so that its alert NodeDown inhibits this one.
         expr: label_replace(min by (node) (ennead_logs_lines), "instance", "$1", "node", "(.+)") == 0
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "no logs of {{ $labels.instance }} arrived for half an hour"
@@ -15,6 +16,7 @@ groups:
         # entries.
         expr: rate(vl_http_errors_total{path="/insert/journald/upload"}[5m]) > 0.05
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} rejects logs of a node, which sends nothing else until they are accepted"
@@ -27,12 +29,14 @@ groups:
           or sum by (instance) (vm_log_messages_total{job="ennead-logs", location=~".*/log_rows[.]go:.*"})
           - (sum by (instance) (vm_log_messages_total{job="ennead-logs", location=~".*/log_rows[.]go:.*"} offset 15m)
           or sum by (instance) (vm_log_messages_total{job="ennead-logs", location=~".*/log_rows[.]go:.*"}) * 0) > 0
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} dropped lines that are too long or have a wrong time"
           runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u ennead-logs -n 20` shows them"
       - alert: LogsStopped
         expr: vl_storage_is_read_only == 1
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} accepts no more logs: its disk is full"
@@ -41,6 +45,7 @@ groups:
         # The last two days are never deleted.
         expr: sum by (instance) (vl_data_size_bytes) > 1.1 * sum by (instance) (vl_max_disk_space_usage_bytes)
         for: 1h
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "the logs of two days on {{ $labels.instance }} need more than `disk_gib`"

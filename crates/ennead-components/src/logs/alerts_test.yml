@@ -19,7 +19,7 @@ tests:
       - { series: 'vl_http_errors_total{path="/insert/journald/upload", instance="c2"}', values: "0x50 1x50" }
       - { series: 'vl_too_long_lines_skipped_total{instance="c1"}', values: "0x10 1x90" }
       - { series: 'vl_too_long_lines_skipped_total{instance="c2"}', values: "0x100" }
-      - { series: 'vm_log_messages_total{job="ennead-logs", location="x/log_rows.go:448", instance="c2"}', values: "_x30 1x70" }
+      - { series: 'vm_log_messages_total{job="ennead-logs", location="x/log_rows.go:448", instance="c2"}', values: "_x32 1x68" }
       - { series: 'vl_storage_is_read_only{instance="c1"}', values: "0x10 1x90" }
       - { series: 'vl_storage_is_read_only{instance="c2"}', values: "0x100" }
       - { series: 'vl_data_size_bytes{type="storage", instance="c1"}', values: "11x100" }
@@ -29,8 +29,8 @@ tests:
       - { series: 'vl_max_disk_space_usage_bytes{instance="c2"}', values: "10x100" }
     alert_rule_test:
       - { alertname: LogsCut, eval_time: 9m, exp_alerts: [] }
-      - { alertname: LogsCut, eval_time: 29m, exp_alerts: [] }
-      - { alertname: LogsCut, eval_time: 50m, exp_alerts: [] }
+      - { alertname: LogsCut, eval_time: 31m, exp_alerts: [] }
+      - { alertname: LogsCut, eval_time: 53m, exp_alerts: [] }
       - { alertname: LogsStopped, eval_time: 9m, exp_alerts: [] }
     promql_expr_test:
       - expr: ALERTS{alertname="LogsRefused", alertstate="firing"}
@@ -40,7 +40,7 @@ tests:
         eval_time: 13m
         exp_samples: [{ labels: 'ALERTS{alertname="LogsCut", alertstate="firing", instance="c1", severity="warning"}', value: 1 }]
       - expr: ALERTS{alertname="LogsCut", alertstate="firing"}
-        eval_time: 32m
+        eval_time: 34m
         exp_samples: [{ labels: 'ALERTS{alertname="LogsCut", alertstate="firing", instance="c2", severity="warning"}', value: 1 }]
       - expr: ALERTS{alertname="LogsStopped", alertstate="firing"}
         eval_time: 13m

@@ -26,6 +26,7 @@ groups:
       - alert: ServiceRestarts
         # Only restarts after a crash count.
         expr: increase(node_systemd_service_restart_total[15m]) > 3
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.name }} on {{ $labels.instance }} keeps crashing"
@@ -34,6 +35,7 @@ groups:
         # The same tests as in `ennead status`, every two minutes. Two in a row have failed.
         expr: ennead_component_healthy == 0
         for: 150s
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.component }} on {{ $labels.instance }} is not healthy"
@@ -41,6 +43,7 @@ groups:
       - alert: ComponentUnknown
         expr: ennead_component_unknown == 1
         for: 150s
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.component }} on {{ $labels.instance }} cannot be checked, so its problems may go unnoticed"
@@ -48,19 +51,26 @@ groups:
       - alert: ComponentFlaps
         # Each recovery resets the wait of the rule above.
         expr: resets(ennead_component_healthy[30m]) > 2
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.component }} on {{ $labels.instance }} keeps failing and recovering"
           runbook: "`ennead logs --node {{ $labels.instance }} --since 30m` says why"
       - alert: HealthUnknown
         expr: time() - node_textfile_mtime_seconds{file=~".*/(ennead|database)[.]prom"} > 600
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has not tested its components or the database for {{ $value | humanizeDuration }}"
           runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u ennead-metrics -n 50` says why"
       - alert: DiskFull
-        expr: 1 - node_filesystem_avail_bytes / node_filesystem_size_bytes > 0.90
+        # A disk that hovers around the limit is one alert: it ends at 88 %.
+        expr: >-
+          1 - node_filesystem_avail_bytes / node_filesystem_size_bytes > 0.90
+          or 1 - node_filesystem_avail_bytes / node_filesystem_size_bytes > 0.88
+          and on (instance, mountpoint) ALERTS{alertname="DiskFull", alertstate="firing"}
         for: 30s
+        keep_firing_for: 2m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.mountpoint }} on {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
@@ -68,6 +78,7 @@ groups:
       - alert: CpuBusy
         expr: 1 - avg by (instance) (rate(node_cpu_seconds_total{mode="idle"}[5m])) > 0.80
         for: 5m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "the CPUs of {{ $labels.instance }} are {{ $value | humanizePercentage }} busy"
@@ -75,19 +86,33 @@ groups:
       - alert: MemoryFull
         expr: 1 - node_memory_MemAvailable_bytes / node_memory_MemTotal_bytes > 0.85
         for: 5m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "the memory of {{ $labels.instance }} is {{ $value | humanizePercentage }} full"
           runbook: "`ennead ssh {{ $labels.instance }} -- systemd-cgtop -m` shows which units use most"
+      - alert: ClockOff
+        # Compared with the other nodes, because the clock of Prometheus may be the wrong one. A scrape takes 5 s at most.
+        expr: >-
+          abs(node_time_seconds - timestamp(node_time_seconds)
+          - scalar(quantile(0.5, node_time_seconds - timestamp(node_time_seconds)))) > 5
+        for: 5m
+        keep_firing_for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "the clock of {{ $labels.instance }} is {{ $value | humanizeDuration }} off"
+          runbook: "`ennead ssh {{ $labels.instance }} -- timedatectl timesync-status` shows whether it reaches a time server"
       - alert: CertificateEnds
         # 60 days, as `ennead status` warns.
         expr: ennead_certificate_end_seconds - time() < 60 * 86400
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.file }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: "`ennead up` renews it; the CA needs `ennead cert rotate --ca`"
       - alert: PlatformChanged
+        # No keep_firing_for: it is an event.
         expr: time() - max by (command, who) (ennead_change_time_seconds) < 120
         labels: { severity: info }
         annotations:
@@ -106,6 +131,15 @@ groups:
         expr: ennead:disk_used:bytes - ennead:disk_used:bytes offset 1d
       - record: ennead:disk_week_peak:bytes
         expr: max_over_time(ennead:disk_used:bytes[7d])
+      - alert: DiskFullSoon
+        # One large file raises the rate only for 15 minutes.
+        expr: predict_linear(ennead:disk_free:bytes[15m], 4 * 3600) < 0
+        for: 30m
+        keep_firing_for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "at the rate of the last half hour, {{ $labels.mountpoint }} on {{ $labels.instance }} is full within four hours"
+          runbook: "`ennead ssh {{ $labels.instance }} -- du -xhd2 /var` shows what fills it"
       - alert: DiskFillsUp
         # One import is no trend, so growth counts only if it has repeated itself:
         # - on each of three days, and beyond the peak of the week before, to which backups return every week;

@@ -94,3 +94,32 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 7m
         exp_samples: [{ labels: 'ALERTS{alertname="ComponentUnknown", alertstate="firing", component="backup", instance="n1", severity="warning"}', value: 1 }]
+  - name: one clock is off, and all differ from that of Prometheus
+    interval: 15s
+    input_series:
+      - { series: 'node_time_seconds{instance="a1"}', values: "130+15x30" }
+      - { series: 'node_time_seconds{instance="a2"}', values: "100+15x30" }
+      - { series: 'node_time_seconds{instance="a3"}', values: "101+15x30" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="ClockOff", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{ labels: 'ALERTS{alertname="ClockOff", alertstate="firing", instance="a1", severity="warning"}', value: 1 }]
+  - name: a disk that is full after six hours is reported more than three hours before, and one large file is not
+    interval: 1m
+    input_series:
+      - { series: 'node_filesystem_avail_bytes{mountpoint="/", instance="a1"}', values: "3600-10x170" }
+      - { series: 'node_filesystem_avail_bytes{mountpoint="/", instance="a2"}', values: "3600x130 1000x40" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="DiskFullSoon", alertstate="firing"}
+        eval_time: 170m
+        exp_samples: [{ labels: 'ALERTS{alertname="DiskFullSoon", alertstate="firing", instance="a1", mountpoint="/", severity="warning"}', value: 1 }]
+  - name: a disk that hovers around its limit is one alert, which ends when there is room
+    interval: 1m
+    input_series:
+      - { series: 'node_filesystem_size_bytes{mountpoint="/", instance="a1"}', values: "100x20" }
+      - { series: 'node_filesystem_avail_bytes{mountpoint="/", instance="a1"}', values: "9x2 11x10 20x8" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="DiskFull", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: [{ labels: 'ALERTS{alertname="DiskFull", alertstate="firing", instance="a1", mountpoint="/", severity="critical"}', value: 1 }]
+      - { expr: 'ALERTS{alertname="DiskFull", alertstate="firing"}', eval_time: 17m, exp_samples: [] }

@@ -48,6 +48,8 @@ struct Arguments {
     web: &'static str,
     units: String,
     data: Vec<String>,
+    /// Whether the node records what visitors get.
+    has_visitors: bool,
 }
 
 #[derive(Template)]
@@ -106,6 +108,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         port: PORT,
         web: WEB_PATH,
         data: others.iter().flat_map(|it| it.data.clone()).collect(),
+        has_visitors: node.components.contains(ennead_model::components::HAPROXY),
         units: units(others.iter().flat_map(|it| &it.units)),
     };
     let web = Web { ca: CA_PATH, certificate: SERVER, clients: identities(METRICS_CLIENTS) };

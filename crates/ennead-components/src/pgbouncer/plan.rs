@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use askama::Template;
 use ennead_database::superuser::Request;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
+use ennead_model::{Node, NodeAction, OnChange, Question, Ref, RefKind};
 
 use super::{NAME, Options, Renewal};
 use crate::action::{
     directory, file, metrics_port, owned_file, secret_file, slow_metrics, tcp, unit,
 };
 use crate::leaf::{Purpose, database_leaf};
+use crate::liveness::Probe;
 use crate::monitoring::web_argument;
 use crate::pooling::PGBOUNCER_PORT as PORT;
 use crate::postgres::{self, Shares};
@@ -159,6 +160,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             secret_file(USERLIST_PATH, render(&userlist), "root", postgres::USER),
             file(DROP_IN_PATH, render(&DropIn { files_max: FILES_MAX })),
             renewal().file(),
+            probe(node).file(),
         ],
         priorities: vec![("pgbouncer.service".to_owned(), Priority::Query)],
         units: vec![
@@ -177,11 +179,15 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         metrics: vec![slow_metrics(EXPORTER, EXPORTER_PORT)],
         exporters: vec![exporter()],
         alerts: include_str!("alerts.yml").to_owned(),
-        health: Some(Condition::Tcp { address: format!("{}:{PORT}", node.address) }),
+        health: Some(probe(node).condition),
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: memory_mib(context),
         ..Declaration::default()
     }
+}
+
+fn probe(node: &Node) -> Probe {
+    Probe::new("pgbouncer.service", Question::Pgbouncer, &format!("{}:{PORT}", node.address))
 }
 
 /// Returns the exporter. It needs no password: on the socket, PgBouncer's console accepts the user

@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use askama::Template;
-use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, components};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Question, Ref, RefKind, components};
 
 use super::{NAME, PLAIN_PORT, PLAIN_READ_PORT, PORT, READ_SESSIONS_PORT, SESSIONS_PORT, host};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::haproxy::{CUT_SESSIONS, PAUSE_CHECKS, STEER_READS};
 use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::liveness::Probe;
 use crate::pooling::{HOLD_PORT, USER};
 use crate::postgres::{self, Shares};
 use crate::render::render;
@@ -138,7 +139,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         renewal().unit(),
     ]);
 
-    let answers = |address: &str, port| Condition::Tcp { address: format!("{address}:{port}") };
     let client = format!("postgresql-client-{}", context.options.postgres.version);
     Declaration {
         packages: vec!["haproxy".to_owned(), "pgbouncer".to_owned(), client],
@@ -156,7 +156,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             SECRET,
             "keeps clients of the workers' poolers from using their own role",
         )],
-        files: files(context, node),
+        files: [files(context, node), probes().map(|it| it.file()).into()].concat(),
         priorities: ["", "-route"]
             .map(|name| (format!("{USER}{name}.service"), Priority::Query))
             .into(),
@@ -173,14 +173,17 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
                 .accepts(&[postgres::PATRONI.name]),
         ],
         alerts: include_str!("alerts.yml").to_owned(),
-        health: Some(Condition::All {
-            of: vec![
-                answers(PODS_ADDRESS, PORT),
-                Condition::UnitActive { unit: format!("{USER}-route.service") },
-            ],
-        }),
+        health: Some(Condition::All { of: probes().map(|it| it.condition).into() }),
         health_deadline_s: 30,
         memory_mib: pgbouncer::memory_mib(context),
         ..Declaration::default()
     }
+}
+
+fn probes() -> [Probe; 2] {
+    let address = format!("{PODS_ADDRESS}:{PORT}");
+    [
+        Probe::new(&format!("{USER}.service"), Question::Pgbouncer, &address),
+        Probe::new(&format!("{USER}-route.service"), Question::Haproxy, ROUTE_SOCKET),
+    ]
 }

@@ -27,7 +27,8 @@ pub enum Action {
     RestartPending(Restart),
     /// Makes a replica the primary, if this instance is the primary.
     HandOverPrimary(HandOver),
-    /// Asks once for a switchover, and does not wait for the former primary. For drills.
+    /// Asks once for a switchover, and does not wait for the former primary. For drills, and for
+    /// a primary whose disk is full.
     SwitchOver(HandOver),
     /// Makes this replica the primary, although it may lack the last writes.
     Promote(Subject),
@@ -39,6 +40,8 @@ pub enum Action {
     DiscardUnstartedCopy(String),
     /// Examines the databases, for `status` and the metrics.
     Survey,
+    /// Restarts this replica whenever its replay hangs. Never returns.
+    WatchReplay(Watch),
 }
 
 impl ComponentAction for Action {
@@ -58,7 +61,8 @@ impl ComponentAction for Action {
             Self::BootstrapDatabase(_)
             | Self::CatchUp
             | Self::DiscardUnstartedCopy(_)
-            | Self::Survey => COPY_DEADLINE_S,
+            | Self::Survey
+            | Self::WatchReplay(_) => COPY_DEADLINE_S,
         }
     }
 
@@ -108,6 +112,17 @@ pub struct Member {
     pub scope: String,
     /// Patroni's name of this member.
     pub member: String,
+}
+
+/// Arguments of `watch-replay`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Watch {
+    /// Patroni's name of this member.
+    pub member: String,
+    /// Its data directory.
+    pub data: String,
+    /// The parameters of libpq with which it logs in to other members.
+    pub login: String,
 }
 
 /// Arguments of `hand-over-primary`.

@@ -249,3 +249,17 @@ tests:
             exp_annotations:
               summary: "a frequent query in crm on d1 takes 250ms on average"
               runbook: "`ennead database queries --node d1 --id -1` shows it, and whether a lock holds it up; otherwise it may lack an index"
+  - name: a database near its own limit, and a crash
+    interval: 1m
+    input_series:
+      - { series: 'ennead_database_connections_used_ratio{instance="d1", database="shop"}', values: "0.8x2" }
+      - { series: 'ennead_database_connections_used_ratio{instance="d1", database="blog"}', values: "0.75x2" }
+      - { series: 'ennead_database_crashed{instance="d1"}', values: "0 1 1" }
+      - { series: 'ennead_database_crashed{instance="d2"}', values: "0x2" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="DatabaseNearItsLimit", alertstate="firing"}
+        eval_time: 2m
+        exp_samples: [{ labels: 'ALERTS{alertname="DatabaseNearItsLimit", alertstate="firing", database="shop", severity="warning"}', value: 1 }]
+      - expr: ALERTS{alertname="DatabaseCrashed", alertstate="firing"}
+        eval_time: 2m
+        exp_samples: [{ labels: 'ALERTS{alertname="DatabaseCrashed", alertstate="firing", instance="d1", severity="warning"}', value: 1 }]

@@ -38,8 +38,8 @@ pub fn query_in(database: &Identifier, sql: &'static str) -> Command {
 }
 
 /// Returns the command that runs fixed SQL on another member, as the role of `pg_rewind`.
-/// `connection` is a replica's `primary_conninfo`, which names Patroni's certificate.
-pub(super) fn query_primary(connection: &str, sql: &'static str) -> Command {
+/// `connection` has its address and Patroni's certificate, as a replica's `primary_conninfo` does.
+pub(super) fn query_member(connection: &str, sql: &'static str) -> Command {
     let connection = format!("{connection} user=rewind dbname=postgres connect_timeout=2");
     let psql = Command::new("psql").args(["--no-psqlrc", "--quiet", "--tuples-only", "--no-align"]);
     let psql = psql.args(["--dbname", &connection, "--command", sql]);

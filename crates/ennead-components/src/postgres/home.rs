@@ -1,14 +1,15 @@
 //! Keeps the primary in the home site: it starts there, and returns there.
 
 use std::net::Ipv4Addr;
+use std::time::Duration;
 
 use ennead_host::Host;
-use serde::Deserialize;
-use serde_json::Value;
+use ennead_host::clock::wait_until;
 
 use super::NAME;
 use super::apply::failure;
-use super::client::{patronictl, query};
+use super::client::query;
+use super::members::{self, Member};
 use super::restart::switch_over;
 use crate::component::ComponentError;
 use crate::home::Return;
@@ -17,20 +18,6 @@ use crate::home::Return;
 const FOLLOWS: &str = "SELECT sender_host FROM pg_stat_wal_receiver WHERE status = 'streaming' \
     AND pg_read_file('patroni.dynamic.json')::jsonb -> 'pause' IS DISTINCT FROM 'true'";
 
-/// A row of `patronictl list`.
-#[derive(Deserialize)]
-#[serde(rename_all = "PascalCase")]
-struct Member {
-    #[serde(rename = "Member")]
-    name: String,
-    role: String,
-    state: String,
-    #[serde(rename = "Lag in MB", default)]
-    lag_mb: Value,
-    #[serde(default)]
-    tags: Value,
-}
-
 /// Asks for the primary's role if the primary is in another site, and all members are healthy.
 pub(super) async fn return_home(host: &dyn Host, wanted: Return) -> Result<bool, ComponentError> {
     // Starting `patronictl` costs much more than this query.
@@ -38,48 +25,60 @@ pub(super) async fn return_home(host: &dyn Host, wanted: Return) -> Result<bool,
     let is_away =
         follows.trim().parse().is_ok_and(|primary: Ipv4Addr| !wanted.home.contains(&primary));
 
-    let is_possible = is_away && may_switch(&members(host).await?, &wanted).is_some();
+    let is_possible = is_away && may_switch(&members::list(host).await?, &wanted).is_some();
     wanted.when_settled(host, NAME, is_possible).await
 }
 
 /// Moves the primary home by a switchover. It names no candidate: if the primary died at that
 /// moment, Patroni would promote the candidate even if it lacked commits.
 pub(super) async fn take_over(host: &dyn Host, wanted: Return) -> Result<bool, ComponentError> {
-    let members = members(host).await?;
+    let members = members::list(host).await?;
     let primary = may_switch(&members, &wanted)
         .ok_or_else(|| failure("a member has just failed".to_owned()))?;
+    until_all_replay(host, &members).await?;
 
     switch_over(host, primary, None).await?.map(|()| true)
 }
 
-async fn members(host: &dyn Host) -> Result<Vec<Member>, ComponentError> {
-    let list = patronictl().args(["list", "--format", "json"]);
-    serde_json::from_slice(&host.run_ok(&list).await?.stdout)
-        .map_err(|error| failure(format!("the list of members cannot be read: {error}")))
+/// Waits until each replica has replayed what any of them has received now. Patroni would also
+/// choose one whose replay hangs.
+async fn until_all_replay(host: &dyn Host, members: &[Member]) -> Result<(), ComponentError> {
+    let login = members::login();
+    let look = || members::positions(host, &login, members.iter().filter(|it| !it.leads()));
+    let end = look().await.iter().filter_map(|(_, it)| it.and_then(|it| it.received)).max();
+
+    let replayed = wait_until(REPLAY_MAX, Duration::from_millis(250), || async {
+        match look().await.iter().find(|(_, it)| it.map(|it| it.replayed) < end) {
+            Some((member, _)) => Err(format!("{} does not replay its WAL", member.name)),
+            None => Ok(()),
+        }
+    });
+    replayed.await.map_err(|late| failure(late.to_string()))
 }
 
 /// Returns the primary's name, if all other members follow it closely and Patroni prefers this
 /// member to the primary. Patroni has no such preference during maintenance, or while the home site
 /// changes.
 fn may_switch<'a>(members: &'a [Member], wanted: &Return) -> Option<&'a str> {
-    let primary =
-        members.iter().find(|member| member.role == "Leader" && member.state == "running")?;
+    let primary = members.iter().find(|member| member.leads() && member.state == "running")?;
     let local = members.iter().find(|member| member.name == wanted.node)?;
 
     let follows = |member: &&Member| {
-        member.state == "streaming" && member.lag_mb.as_u64().is_some_and(|lag| lag <= LAG_MB_MAX)
+        member.streams() && member.lag_mb.as_u64().is_some_and(|lag| lag <= LAG_MB_MAX)
     };
     let all_follow = members.iter().filter(follows).count() + 1 == wanted.instances;
-    let is_preferred = |member: &Member| member.tags["failover_priority"] == 2;
-    (all_follow && is_preferred(local) && !is_preferred(primary)).then_some(&primary.name)
+    (all_follow && local.is_preferred() && !primary.is_preferred()).then_some(&primary.name)
 }
 
 /// Maximum lag of a replica: one segment of WAL. In a switchover, clients wait while it catches up.
 const LAG_MB_MAX: u64 = 16;
+/// How long a replica may take to replay that much.
+const REPLAY_MAX: Duration = Duration::from_secs(10);
 
 #[cfg(test)]
 mod tests {
-    use serde_json::json;
+    use serde::Deserialize as _;
+    use serde_json::{Value, json};
 
     use super::*;
 

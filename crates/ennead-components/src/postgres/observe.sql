@@ -39,5 +39,15 @@ SELECT row_to_json(seen) FROM (SELECT
         LEFT JOIN (SELECT usesysid, count(*) AS sessions FROM pg_stat_activity WHERE backend_type = 'client backend' GROUP BY 1) used
             ON usesysid = r.oid
         WHERE rolconnlimit > 0 GROUP BY 1) databases) AS shares,
+    -- The sessions at the head of a queue that has waited for ten seconds. Some programs wait for an advisory lock all their life.
+    ARRAY(SELECT jsonb_build_object('pid', pid, 'database', regexp_replace(datname, '[^A-Za-z0-9_.-]', '?', 'g'),
+            'open_s', coalesce(extract(epoch FROM now() - xact_start)::int, 0))
+        FROM pg_stat_activity WHERE wait_event_type IS DISTINCT FROM 'Lock' AND datname IS NOT NULL AND pid IN (
+            SELECT unnest(pg_blocking_pids(pid)) FROM (SELECT pid FROM pg_locks
+                WHERE waitstart < now() - interval '10 s' AND locktype <> 'advisory' ORDER BY waitstart LIMIT 10) waiting)
+        ORDER BY xact_start LIMIT 3) AS blockers,
+    -- After the crash of one process, the postmaster starts all others again.
+    (SELECT extract(epoch FROM now() - backend_start)::bigint FROM pg_stat_activity
+        WHERE backend_type = 'checkpointer' AND backend_start > pg_postmaster_start_time() + interval '5 s') AS since_crash_s,
     (SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend') AS connections
 FROM pg_is_in_recovery() in_recovery) seen

@@ -203,6 +203,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     add_data(&mut declaration, context, node);
     super::slots::add(&mut declaration);
     super::rejoin::add(&mut declaration, context, node);
+    super::hung_replay::add(&mut declaration, context, node);
     super::survey::add(&mut declaration);
     super::tunnel::add(&mut declaration, context, node);
 
@@ -421,8 +422,8 @@ fn secrets() -> Vec<SecretRequest> {
     .to_vec()
 }
 
-/// Healthy if Patroni answers, and the instance either is the primary or receives the primary's
-/// WAL.
+/// Healthy if Patroni answers, and the instance either is the primary or receives and replays
+/// the primary's WAL.
 fn health(node: &Node) -> Condition {
     Condition::All {
         of: vec![
@@ -432,6 +433,7 @@ fn health(node: &Node) -> Condition {
                 user: USER.to_owned(),
                 stdout_contains: Some("settled".to_owned()),
             },
+            super::hung_replay::replays(),
         ],
     }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ennead_host::{Command, Host};
 use serde::Deserialize;
 
-use super::client::query_primary;
+use super::client::query_member;
 use super::plan::{USER, data_directory, program_directory};
 
 /// A WAL segment has 2 to the power of this many bytes.
@@ -73,7 +73,7 @@ impl Replay {
             return None;
         }
 
-        let ask = query_primary(connection.trim(), include_str!("primary.sql"));
+        let ask = query_member(connection.trim(), include_str!("primary.sql"));
         let answer = host.run_ok(&ask.deadline(ANSWER_DEADLINE)).await;
         let answer = answer.inspect_err(|error| tracing::info!("no primary answers: {error}"));
         serde_json::from_slice(&answer.ok()?.stdout).ok()

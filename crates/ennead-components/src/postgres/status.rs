@@ -13,6 +13,10 @@ use crate::status::{InstanceStatus, Metrics};
 
 /// From this many bytes of WAL for a replica that is away, `status` warns.
 const KEPT_WARNING: i64 = 64 << 20;
+/// From this share of a database's own limit of connections, `status` warns, in percent.
+const SHARE_WARNING: u32 = 80;
+/// How long a crash is reported, in seconds.
+const CRASH_RECENT_S: i64 = 900;
 
 /// Mostly the row of `observe.sql`. A replica that cannot be queried yet has only `copy` or
 /// `lag_bytes`.
@@ -24,6 +28,10 @@ pub struct Status {
     pub connections: Option<u32>,
     /// The connections of each database.
     pub shares: BTreeMap<String, RunningShare>,
+    /// The sessions for whose locks others have waited for ten seconds.
+    pub blockers: Vec<Blocker>,
+    /// Seconds since one of its processes crashed, and it recovered; `None` if none has.
+    pub since_crash_s: Option<i64>,
     /// The names of the settings from `ALTER SYSTEM`. Their values may be secret.
     pub overridden: Vec<String>,
     /// A line for each setting that waits for a restart.
@@ -52,6 +60,15 @@ pub struct Status {
     pub replays_own_wal: bool,
     /// Describes how far it is in copying the database.
     pub copy: Option<String>,
+}
+
+/// A session that others wait for.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct Blocker {
+    pid: u32,
+    database: String,
+    /// The age of its transaction.
+    open_s: i64,
 }
 
 /// A replication slot.
@@ -92,6 +109,40 @@ impl Subscription {
     }
 }
 
+impl Status {
+    fn has_crashed(&self) -> bool {
+        self.since_crash_s.is_some_and(|seconds| seconds < CRASH_RECENT_S)
+    }
+
+    /// Returns the warnings about what makes queries fail or wait.
+    fn obstacles(&self, node: &str) -> Vec<String> {
+        let mut found = Vec::new();
+        for Blocker { pid, database, open_s } in &self.blockers {
+            found.push(format!(
+                "the session {pid} blocks queries in {database}, with a transaction that has been \
+                 open for {open_s} s; `ennead database queries --node {node}` shows it, and \
+                 `SELECT pg_terminate_backend({pid})` in `ennead psql` ends it"
+            ));
+        }
+        for (database, share) in &self.shares {
+            if share.open * 100 >= share.limit * SHARE_WARNING {
+                found.push(format!(
+                    "{database} uses {} of its {} connections; fix the application if it leaks \
+                     them, or raise `connections` in [components.postgres]",
+                    share.open, share.limit
+                ));
+            }
+        }
+        if self.has_crashed() {
+            found.push(format!(
+                "a process has crashed, which ended all sessions; `ennead ssh {node} -- journalctl \
+                 -u patroni --grep terminated` names it"
+            ));
+        }
+        found
+    }
+}
+
 impl InstanceStatus for Status {
     fn role(&self) -> Option<Role> {
         if self.replicas.is_some() {
@@ -106,7 +157,8 @@ impl InstanceStatus for Status {
     }
 
     fn warnings(&self, node: &str) -> Vec<String> {
-        let mut own = Vec::from_iter(self.copy.clone());
+        let mut own = self.obstacles(node);
+        own.extend(self.copy.clone());
         own.extend(self.lag_bytes.filter(|lag| *lag > NEAR).map(describe));
         for slot in self.slots.iter().filter(|_| self.role() == Some(Role::Primary)) {
             let (name, bytes) = (&slot.name, slot.bytes.unwrap_or(0));
@@ -151,6 +203,11 @@ impl InstanceStatus for Status {
 
     fn metrics(&self, to: &mut Metrics) {
         to.add_some("ennead_database_xid_age", &[], self.xid_age);
+        to.add("ennead_database_crashed", &[], u8::from(self.has_crashed()));
+        for (database, share) in &self.shares {
+            let ratio = f64::from(share.open) / f64::from(share.limit);
+            to.add("ennead_database_connections_used_ratio", &[("database", database)], ratio);
+        }
         to.add_some("ennead_slot_limit_bytes", &[], self.slot_limit_bytes);
         for slot in self.slots.iter().filter(|slot| slot.is_logical) {
             to.add_some("ennead_slot_bytes", &[("slot", &slot.name)], slot.bytes);

@@ -6,11 +6,12 @@
 //! PostgreSQL would refuse the login as a downgrade.
 
 use askama::Template;
-use ennead_model::{Node, NodeAction, OnChange, components};
+use ennead_model::{Node, NodeAction, OnChange, Question, components};
 
 use super::{Limits, PORT};
 use crate::action::{directory, file, peers, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
+use crate::liveness::Probe;
 use crate::render::render;
 use crate::{Context, Declaration, Priority, Usage, pooling};
 
@@ -23,6 +24,7 @@ pub(super) const SOURCE: &str = "127.0.0.2";
 const USER: &str = "ennead-tunnel";
 const UNIT: &str = "ennead-postgres-tunnel.service";
 const CONFIG_PATH: &str = "/etc/ennead-postgres-tunnel/tunnel.cfg";
+const SOCKET: &str = "/var/lib/ennead-tunnel/stats.sock";
 /// HAProxy expects the key at the certificate's path with `.key` appended.
 const KEY_PATH: &str = "/etc/ennead-postgres-tunnel/postgres-tunnel.pem.key";
 
@@ -60,9 +62,11 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
         groups: Vec::new(),
     });
     to.directories.push(directory(OWN.directory, "root", USER, 0o750));
+    to.directories.push(directory("/var/lib/ennead-tunnel", USER, USER, 0o700));
     to.certificates.push(certificate);
     to.files.extend([
         file(CONFIG_PATH, render(&config)),
+        Probe::new(UNIT, Question::Haproxy, SOCKET).file(),
         file(&format!("/etc/systemd/system/{UNIT}"), include_str!("templates/tunnel.service")),
     ]);
 

@@ -4,10 +4,12 @@ groups:
     rules:
       # Alertmanager sends it to `heartbeat` of the spec and to nobody else.
       - alert: Heartbeat
+        # No keep_firing_for: it never ends.
         expr: vector(1)
       - alert: AlertsUndelivered
-        # A single failure may be a heartbeat's.
-        expr: sum by (instance, integration) (increase(alertmanager_notifications_failed_total[15m])) > 1
+        # A single failure may be a heartbeat's, and `increase` makes a little more than 1 of it.
+        expr: sum by (instance, integration) (increase(alertmanager_notifications_failed_total[15m])) >= 2
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} cannot deliver alerts by {{ $labels.integration }}"
@@ -20,6 +22,7 @@ groups:
           unless time() - prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="prometheus"} < 120
           or time() - prometheus_remote_storage_queue_highest_sent_timestamp_seconds{job="prometheus"} > 120)
         for: 5m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot send its metrics to `remote_write`"
@@ -27,6 +30,7 @@ groups:
       - alert: RuleFails
         expr: increase(prometheus_rule_evaluation_failures_total{job="prometheus"}[2m]) > 0
         for: 10m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "a rule in {{ $labels.rule_group | reReplaceAll `.*;` `` }} fails, so its alert cannot fire"
@@ -39,6 +43,7 @@ groups:
       - alert: EntryDown
         expr: max by (entry, instance) (probe_success{job="entry"}) == 0
         for: 30s
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "users get no answer from {{ $labels.instance }}"
@@ -46,6 +51,7 @@ groups:
       - alert: EntryUnsteady
         # A tenth of the downtime that 99.99 % allow in a month.
         expr: 15 * sum_over_time((1 - ennead:entry_answers)[1h:15s]) > 26
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "users of {{ $labels.entry }} were without an answer for {{ $value | humanizeDuration }} in the last hour"
@@ -57,11 +63,13 @@ groups:
       - alert: DatabaseUnavailable
         expr: ennead:database_answers == 0
         for: 30s
+        keep_firing_for: 30s
         labels: { severity: critical }
         annotations:
           summary: "no {{ $labels.access }} reaches the database through the load balancers"
           runbook: "`ennead status` shows the load balancers, poolers and database; the journal of `ennead-ask-database` has the errors"
       - alert: ServiceSilent
+        # No keep_firing_for: it must end before NodeDown and ServiceDown, which inhibit it.
         # Kubernetes' list of applications may be old. Other alerts are about them.
         # The API server is asked once a minute, and one miss is a restart.
         expr: up{job!~"node|applications|replicas"} == 0 unless up{job="kube-apiserver"} offset 1m == 1

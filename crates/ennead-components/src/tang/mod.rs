@@ -1,6 +1,6 @@
 //! Helps other nodes to unlock their disks. See `README.md`.
 
-use ennead_model::{ComponentName, Condition, Node, NodeAction, OnChange, components};
+use ennead_model::{ComponentName, Condition, Node, NodeAction, OnChange, Question, components};
 
 pub use crate::NoOptions as Options;
 use crate::action::{file, script, succeeds, tcp, unit, unit_off};
@@ -52,7 +52,12 @@ fn declare(_: &Context<'_>, node: &Node) -> Declaration {
             unit(SOCKET, OnChange::Restart, &[SOCKET_PATH.into()]),
         ],
         ports: vec![tcp(HELPER_PORT, Peers::Fleet, "unlocking the disks of other nodes")],
-        health: Some(Condition::UnitActive { unit: SOCKET.to_owned() }),
+        // Each request gets a process of its own, for 30 s at most. So there is none to restart.
+        health: Some(Condition::Answers {
+            unit: SOCKET.to_owned(),
+            question: Question::Tang,
+            address,
+        }),
         health_deadline_s: DEADLINE_S,
         ..Declaration::default()
     }

@@ -9,6 +9,7 @@ groups:
           and count by (cache) (up{job="prometheus-redis-exporter"}) > 1
         # Longer than a failover takes.
         for: 20s
+        keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "no replica follows the primary of the cache {{ $labels.cache }}: with three nodes or more, writes fail"
@@ -16,6 +17,7 @@ groups:
       - alert: CacheAwayFromHome
         expr: max by (cache, instance) (redis_connected_slaves) > 0 and on (instance) ennead_valkey_away_from_home
         for: 15m
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "the primary of the cache {{ $labels.cache }} is on {{ $labels.instance }}, outside the home site: every command travels there"
@@ -33,6 +35,7 @@ groups:
       - alert: CacheKilled
         # Only restarts after a crash count.
         expr: label_replace(increase(node_systemd_service_restart_total{name=~"valkey-server@.*"}[15m]) > 0, "cache", "$1", "name", ".*@(.*)[.]service")
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "the cache of {{ $labels.cache }} on {{ $labels.instance }} crashed, or was killed at its memory limit"

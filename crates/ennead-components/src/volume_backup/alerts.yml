@@ -4,6 +4,7 @@ groups:
     rules:
       - alert: VolumeBackupDamaged
         expr: ennead_volume_repository_failed{task="prove"} > 0
+        keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
           summary: "backups of a volume on {{ $labels.instance }} failed their weekly test"
@@ -11,6 +12,7 @@ groups:
       - alert: VolumeBackupUntested
         # A week, and a day for the test itself.
         expr: time() - ennead_volume_repository_end_seconds{task="prove"} > 8 * 86400
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "backups of volumes on {{ $labels.instance }} have not been tested for {{ $value | humanizeDuration }}"
@@ -18,6 +20,7 @@ groups:
       - alert: VolumeRepositoryFails
         expr: ennead_volume_repository_failed{task!="prove"} > 0
         for: 2h
+        keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot {{ $labels.task }} the backups of volumes"

@@ -1,7 +1,8 @@
 //! What load balancers record of the platform's availability, and the outages that follow from it.
 //!
-//! A record has only answers. So time in which nothing ran is down without anybody saying so, and
-//! a missing record can never improve the result. Times are seconds since 1970.
+//! A record has the answers to probes, so time in which nothing ran is down without anybody saying
+//! so. It also has the times in which most visitors' requests failed all the same. Times are
+//! seconds since 1970.
 
 #[cfg(test)]
 mod tests;
@@ -70,6 +71,9 @@ pub struct Record {
     pub named: ByAddress,
     /// When the application of each route answered.
     pub routes: BTreeMap<String, ByAddress>,
+    /// When most real requests to each route failed, by the address that the load balancer held.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub failed: BTreeMap<String, ByAddress>,
     /// When the database committed a write.
     pub writes: Spans,
 }
@@ -104,6 +108,9 @@ impl Record {
         for (route, answers) in &other.routes {
             merge_all(self.routes.entry(route.clone()).or_default(), answers);
         }
+        for (route, failed) in &other.failed {
+            merge_all(self.failed.entry(route.clone()).or_default(), failed);
+        }
     }
 
     /// Returns `None` if the route has not answered before `until`.
@@ -112,25 +119,33 @@ impl Record {
         let starts = || answers.values().filter_map(Spans::start);
         let first = starts().min()?;
         let rolled_out = starts().filter(|start| start.saturating_sub(first) <= ROLLOUT_S).max()?;
-        history(answers, &self.named, from.max(rolled_out), until)
+        let failed = self.failed.get(route).cloned().unwrap_or_default();
+        history(answers, &failed, &self.named, from.max(rolled_out), until)
     }
 
     /// Returns `None` if the database has not taken a write before `until`.
     pub fn of_writes(&self, from: i64, until: i64) -> Option<History> {
         // Clients try one load balancer after another, so all are like one address.
         let answers = [(Ipv4Addr::LOCALHOST, self.writes.clone())].into();
-        history(&answers, &ByAddress::new(), from.max(self.writes.start()?), until)
+        let none = ByAddress::new();
+        history(&answers, &none, &none, from.max(self.writes.start()?), until)
     }
 }
 
-fn history(answers: &ByAddress, named: &ByAddress, from: i64, until: i64) -> Option<History> {
+fn history(
+    answers: &ByAddress,
+    failed: &ByAddress,
+    named: &ByAddress,
+    from: i64,
+    until: i64,
+) -> Option<History> {
     if from >= until {
         return None;
     }
 
     // Nothing changes between two of these.
     let mut edges = BTreeSet::from([from, until]);
-    for spans in answers.values().chain(named.values()) {
+    for spans in answers.values().chain(failed.values()).chain(named.values()) {
         edges.extend(spans.0.iter().flat_map(|span| [span.0, span.1]));
     }
 
@@ -147,7 +162,8 @@ fn history(answers: &ByAddress, named: &ByAddress, from: i64, until: i64) -> Opt
         let (mut all, mut silent) = (0, 0);
         for address in &counted {
             all += 1;
-            silent += i64::from(!answers.get(*address).is_some_and(|it| it.contains(start)));
+            let has = |spans: &ByAddress| spans.get(*address).is_some_and(|it| it.contains(start));
+            silent += i64::from(!has(answers) || has(failed));
         }
         if start < from || silent == 0 {
             continue;

@@ -2,12 +2,17 @@
 //! load balancer. [`ennead_model::availability`] draws the conclusions.
 
 mod probes;
+mod visitors;
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::haproxy::PROBED_PATH;
+use ennead_components::haproxy::{
+    DATABASES_PATH, FAILURES_SOCKET, PROBED_PATH, VISITORS_METRICS_PATH,
+};
 use ennead_components::keepalived::ENTRIES_PATH;
 use ennead_host::clock::{self, Stopwatch, pause_for};
 use ennead_host::{HostError, files, with_causes};
@@ -15,9 +20,11 @@ use ennead_model::availability::{DELAY_S, DIRECTORY, Record};
 use futures::future::join_all;
 use jiff::Timestamp;
 use serde::de::DeserializeOwned;
+use tokio::net::UnixDatagram;
 
 use crate::disks::read_json;
 use probes::Writer;
+use visitors::Visitors;
 
 const ROUND_S: i64 = 5;
 /// Files go by their number and not by their age, so that a wrong clock deletes no history.
@@ -25,7 +32,30 @@ const DAYS_KEPT: usize = 400;
 
 /// Runs until the process is stopped.
 pub async fn run() -> Result<(), reqwest::Error> {
-    let (client, mut writer) = (probes::client()?, Writer::default());
+    let (client, visitors) = (probes::client()?, RefCell::default());
+    let listen = async {
+        if let Err(error) = read_failures(&visitors).await {
+            tracing::warn!("the failures of visitors are not counted: {FAILURES_SOCKET}: {error}");
+        }
+    };
+    tokio::join!(listen, keep_record(&client, &visitors));
+    Ok(())
+}
+
+async fn read_failures(visitors: &RefCell<Visitors>) -> std::io::Result<()> {
+    let socket = UnixDatagram::bind(FAILURES_SOCKET)?;
+    // HAProxy runs under another account.
+    rustix::fs::chmod(FAILURES_SOCKET, rustix::fs::Mode::from_raw_mode(0o666))?;
+
+    let mut line = vec![0; 8192];
+    loop {
+        let length = socket.recv(&mut line).await?;
+        visitors.borrow_mut().read(&line[..length]);
+    }
+}
+
+async fn keep_record(client: &reqwest::Client, visitors: &RefCell<Visitors>) {
+    let mut writer = Writer::default();
     let mut path = path_of(clock::now());
     let mut record: Record = read(path.as_str());
     let mut last = record.ran.end().unwrap_or_default();
@@ -43,7 +73,9 @@ pub async fn run() -> Result<(), reqwest::Error> {
         }
 
         let until = now.as_second();
-        round(&client, &mut writer, &mut record, (start_of_round(last, until), until)).await;
+        let span = (start_of_round(last, until), until);
+        judge_visitors(client, &writer, visitors, &mut record, span).await;
+        round(client, &mut writer, &mut record, span).await;
         last = until;
 
         // Only every other round, because it syncs the disk.
@@ -60,6 +92,37 @@ pub async fn run() -> Result<(), reqwest::Error> {
 /// longer gap, or a step of the clock, nothing is known about that time.
 fn start_of_round(last: i64, now: i64) -> i64 {
     if (0..=DELAY_S).contains(&(now - last)) { last } else { now - ROUND_S }
+}
+
+/// Records the times in which most requests failed, for the addresses that this node holds.
+async fn judge_visitors(
+    client: &reqwest::Client,
+    writer: &Writer,
+    visitors: &RefCell<Visitors>,
+    record: &mut Record,
+    span: (i64, i64),
+) {
+    let has_failures = visitors.borrow().has_failures();
+    let blocked = if has_failures { writer.blocked_databases().await } else { Vec::new() };
+    let databases: BTreeMap<String, String> = read(DATABASES_PATH);
+    let is_blocked = |route: &str| databases.get(route).is_some_and(|it| blocked.contains(it));
+    // Without HAProxy, the probes record the outage.
+    let totals = probes::totals(client, &read::<Vec<String>>(PROBED_PATH)).await;
+
+    let mut visitors = visitors.borrow_mut();
+    visitors.end_round(span, &totals.unwrap_or_default(), is_blocked);
+    if let Err(error) = files::write(VISITORS_METRICS_PATH.into(), visitors.metrics().to_string()) {
+        tracing::warn!("no alert learns what visitors get: {}", with_causes(&error));
+    }
+
+    for (route, (from, until)) in visitors.outages() {
+        let entries: Vec<(Option<String>, Vec<Ipv4Addr>)> = read(ENTRIES_PATH);
+        let addresses = entries.into_iter().flat_map(|(_, addresses)| addresses);
+        for address in addresses.filter(|it| crate::entry::holds(*it)) {
+            let of_route = record.failed.entry(route.clone()).or_default();
+            of_route.entry(address).or_default().add(from, until);
+        }
+    }
 }
 
 async fn round(

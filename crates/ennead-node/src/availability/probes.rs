@@ -1,9 +1,10 @@
 //! Asks applications, DNS and the database, each the way its users do.
 
+use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use ennead_components::haproxy::{PROBE_PASSWORD_PATH, WRITE_PORT};
+use ennead_components::haproxy::{PROBE_PASSWORD_PATH, PUBLIC_STATUS_PORT, WRITE_PORT};
 use ennead_components::leaf::CA_PATH;
 use ennead_components::postgres::APP;
 use ennead_database::{Connection, Error};
@@ -12,6 +13,7 @@ use ennead_host::{dns, files};
 use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
 use hickory_proto::rr::{Name, RData, RecordType};
 use reqwest::{Client, StatusCode};
+use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::config::{Config, SslMode};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
@@ -22,6 +24,11 @@ const ANSWER_MAX: Duration = Duration::from_secs(4);
 const SESSION_MAX: Duration = Duration::from_mins(1);
 /// A commit that replicas confirm, without a table.
 const WRITE: &str = "SELECT pg_logical_emit_message(true, 'ennead', '')";
+
+/// Some programs wait for an advisory lock all their life.
+const BLOCKED: &str = "SELECT DISTINCT datname FROM pg_catalog.pg_locks \
+    JOIN pg_catalog.pg_stat_activity USING (pid) \
+    WHERE waitstart < now() - interval '3 s' AND locktype <> 'advisory'";
 
 pub(super) fn client() -> Result<Client, reqwest::Error> {
     Client::builder()
@@ -43,6 +50,22 @@ pub(super) async fn answers(client: &Client, route: &str, address: Ipv4Addr) -> 
     let answer = request.header("Ennead-Probe", route).send().await;
     // HAProxy's own answer on this path is 200.
     answer.is_ok_and(|it| it.status() == StatusCode::NO_CONTENT)
+}
+
+/// Returns how many requests this node's HAProxy has had for each route since it was loaded.
+pub(super) async fn totals(client: &Client, routes: &[String]) -> Option<BTreeMap<String, u64>> {
+    let metric = "haproxy_backend_http_responses_total";
+    let url = format!("http://127.0.0.1:{PUBLIC_STATUS_PORT}/metrics?metrics={metric}");
+    let text = client.get(url).send().await.ok()?.text().await.ok()?;
+
+    let mut totals = BTreeMap::new();
+    for route in routes {
+        let start = format!("{metric}{{proxy=\"route_{route}\",");
+        let lines = text.lines().filter(|line| line.starts_with(&start));
+        let counts = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<u64>().ok());
+        totals.insert(route.clone(), counts.sum());
+    }
+    Some(totals)
 }
 
 /// Returns those of an entry's addresses that users get, each with its TTL; none if DNS fails.
@@ -93,6 +116,21 @@ impl Writer {
         }
         self.last_problem = problem;
         self.last_problem.is_none()
+    }
+
+    /// Returns the databases in which a query has waited for a lock for some seconds; none if that
+    /// is unknown.
+    pub(super) async fn blocked_databases(&self) -> Vec<String> {
+        let Some((session, _)) = &self.session else { return Vec::new() };
+        let answer = timeout(ANSWER_MAX, session.client().simple_query(BLOCKED)).await;
+
+        let mut databases = Vec::new();
+        for message in answer.into_iter().flatten().flatten() {
+            if let SimpleQueryMessage::Row(row) = message {
+                databases.extend(row.get(0).map(str::to_owned));
+            }
+        }
+        databases
     }
 
     async fn write(&mut self) -> Result<(), Error> {

@@ -268,6 +268,11 @@ pub(crate) fn way_to(address: Ipv4Addr) -> Option<Ipv4Addr> {
     world.read(&way_path(address))?.parse().ok()
 }
 
+/// Returns whether users of a floating IP reach this node.
+pub(crate) fn holds(address: Ipv4Addr) -> bool {
+    is_here(&RealWorld, address) && way_to(address) == Some(address)
+}
+
 fn note_way(world: &dyn World, address: Ipv4Addr, way: Option<Ipv4Addr>) {
     let text = way.map(|it| it.to_string()).unwrap_or_default();
     if let Err(error) = world.write(&way_path(address), text) {

@@ -34,7 +34,7 @@ mod status;
 pub(crate) mod token_proxy;
 mod watch;
 
-pub(crate) use floating_ips::way_to;
+pub(crate) use floating_ips::{holds, way_to};
 pub use status::{STATUS_FILE, Status, StatusError};
 
 use std::net::Ipv4Addr;

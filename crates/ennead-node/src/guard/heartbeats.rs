@@ -109,10 +109,17 @@ impl Monitor {
     async fn test_disks(&self) {
         loop {
             let mut write = self.world.test_disks();
-            if timeout(WRITE_MAX, &mut write).await.is_err() {
-                self.disk_stalls.store(true, Ordering::Relaxed);
-                write.await;
-                self.disk_stalls.store(false, Ordering::Relaxed);
+            match timeout(WRITE_MAX, &mut write).await {
+                Ok(Some(disk)) => {
+                    let room = &mut self.heartbeats().room;
+                    *room = room.after(disk.free, disk.reserve());
+                }
+                Ok(None) => {}
+                Err(_) => {
+                    self.disk_stalls.store(true, Ordering::Relaxed);
+                    write.await;
+                    self.disk_stalls.store(false, Ordering::Relaxed);
+                }
             }
             pause_for(WRITE_EVERY).await;
         }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use ennead_guard::heartbeat::Room;
 use ennead_guard::status::{Fault, Faults, STATUS_PATH};
 use ennead_host::Command;
 use ennead_model::NodeName;
@@ -52,7 +53,8 @@ impl Recent {
         self.small_mtu.retain(|_, at_ms| now_ms < *at_ms + RECENT_MS);
         let half_dead = self.half_dead.keys().cloned().collect();
         let small_mtu = self.small_mtu.keys().cloned().collect();
-        Faults { bad_network, unreliable, half_dead, small_mtu }
+        let full_disk = heartbeats.with_room(now_ms, Room::Full);
+        Faults { bad_network, unreliable, full_disk, half_dead, small_mtu }
     }
 }
 

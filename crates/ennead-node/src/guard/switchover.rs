@@ -1,4 +1,5 @@
-//! Moves the primary away from a node whose network is bad, by Patroni's own switchover.
+//! Moves the primary away from a node whose network is bad or whose disk is full, by Patroni's own
+//! switchover.
 //!
 //! The request is repeated after the fault has paused, so a network that keeps failing and
 //! recovering loses the primary in its first good moment.
@@ -13,6 +14,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ennead_guard::heartbeat::Room;
 use ennead_guard::timing::FENCES_WINDOW_MS;
 use ennead_host::clock::pause_for;
 use ennead_model::NodeName;
@@ -24,9 +26,55 @@ use crate::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
 /// How often a primary may step down in vain.
 const TRIES_MAX: usize = 3;
 const INTERVAL: Duration = Duration::from_secs(2);
+/// Looks in a row at which the primary's disk must be full. If all disks fill alike, the replicas
+/// have said so by then.
+const FULL_LOOKS: u32 = 7;
 
-/// Watches the primary's network. Never returns.
+/// Watches the primary's network and disk. Never returns.
 pub(super) async fn watch(tasks: Arc<Tasks>) {
+    tokio::join!(watch_network(&tasks), watch_disk(&tasks));
+}
+
+async fn watch_disk(tasks: &Tasks) {
+    let mut looks = 0;
+    loop {
+        pause_for(INTERVAL).await;
+        let with = |room| tasks.heartbeats().with_room(tasks.now_ms(), room);
+        let (full, plenty) = (with(Room::Full), with(Room::Plenty));
+        looks = if full.is_empty() { 0 } else { looks + 1 };
+        if looks < FULL_LOOKS {
+            continue;
+        }
+        // A replica's disk may stay full for long, and etcd is not asked more often for that.
+        looks = 0;
+
+        let Ok(reading) = tasks.store.read_cluster().await else { continue };
+        let seen = reading.seen;
+        let Some(primary) = seen.leader.map(|holder| holder.member) else { continue };
+        // Patroni may choose any of them.
+        let ready = seen.sync.standbys.intersection(&seen.streaming).count();
+        let can_move = ready > seen.sync.quorum as usize && seen.sync.standbys.is_subset(&plenty);
+        let may_move = can_move && !seen.paused && !seen.maintenance;
+        if full.contains(&primary) && may_move && !has_moved(&tasks.store, &primary).await {
+            ask(tasks, &primary, "its disk is full").await;
+        }
+    }
+}
+
+/// Returns whether another primary was asked to hand over in the last ten minutes. A request would
+/// start those again, and a disk stays full.
+async fn has_moved(store: &Store, primary: &NodeName) -> bool {
+    let read = Txn::reading(vec![Part::Range(Keys::One(store.keys.switched()))]);
+    let Ok(answer) = store.etcd.txn(&read).await else { return true };
+    asked_earlier(answer.one(0).ok().flatten()).is_some_and(|(asked, _)| asked != *primary)
+}
+
+/// Reads the key `switched`: the primary that was asked, and the leader keys that it had then.
+fn asked_earlier(switched: Option<&Kv>) -> Option<(NodeName, BTreeSet<u64>)> {
+    serde_json::from_str(&switched?.value()?).ok()
+}
+
+async fn watch_network(tasks: &Tasks) {
     // The primary, if its network has been bad since it got that role. So one that a person has put
     // on an unreliable node stays there until the next fault.
     let mut affected = None;
@@ -56,11 +104,15 @@ pub(super) async fn watch(tasks: Arc<Tasks>) {
             continue;
         }
 
-        match request(&tasks.store, &primary).await {
-            Ok(true) => tracing::info!(%primary, "its network is bad: requested a switchover"),
-            Ok(false) => {}
-            Err(error) => tracing::warn!(%primary, %error, "could not request a switchover"),
-        }
+        ask(tasks, &primary, "its network is bad").await;
+    }
+}
+
+async fn ask(tasks: &Tasks, primary: &NodeName, why: &str) {
+    match request(&tasks.store, primary).await {
+        Ok(true) => tracing::info!(%primary, "{why}: requested a switchover"),
+        Ok(false) => {}
+        Err(error) => tracing::warn!(%primary, %error, "could not request a switchover"),
     }
 }
 
@@ -81,8 +133,7 @@ pub(super) async fn request(store: &Store, primary: &NodeName) -> Result<bool, E
     // If its questions to the replicas are lost, the primary drops the request, or steps down and
     // then takes a new key itself. Either way it has not moved, and is asked again.
     let created = leader.create_revision.count();
-    let earlier = switched.and_then(Kv::value).and_then(|text| serde_json::from_str(&text).ok());
-    let (asked, mut tries) = earlier.unwrap_or((primary.clone(), BTreeSet::new()));
+    let (asked, mut tries) = asked_earlier(switched).unwrap_or((primary.clone(), BTreeSet::new()));
     tries.insert(created);
     let may_ask = asked == *primary && tries.len() <= TRIES_MAX;
     let value = serde_json::json!([asked, tries]).to_string();

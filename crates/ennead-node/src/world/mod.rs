@@ -49,8 +49,9 @@ pub(crate) trait Machine {
     /// Writes a file without waiting for that, and logs a failure.
     fn write_in_background(&self, path: &Utf8Path, text: String);
 
-    /// Writes one block to each disk. Returns when all have answered, even with an error.
-    async fn test_disks(&self);
+    /// Writes one block to each disk. Returns when all have answered, even with an error, with the
+    /// space on the database's disk if there is one.
+    async fn test_disks(&self) -> Option<ennead_database::Disk>;
 
     /// Returns the answer of HAProxy's runtime socket, within two seconds.
     async fn ask_haproxy(&self, socket: &Utf8Path, command: &str) -> Result<String, HaproxyError>;

@@ -9,6 +9,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::kubernetes;
 use ennead_components::kubernetes::client::ApiError;
 use ennead_components::kubernetes::objects::{Kind, List, Objects};
+use ennead_database::Disk;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{Command, Host as _, HostError, LocalHost, Output, clock, files};
@@ -24,7 +25,8 @@ use crate::haproxy::{self, HaproxyError};
 use crate::problem::chain;
 
 /// The system's disk, and the database's, which may be a volume.
-const DISKS: [&str; 2] = ["/var/lib", "/var/lib/postgresql"];
+const DISKS: [&str; 2] = ["/var/lib", DATABASE_DISK];
+const DATABASE_DISK: &str = "/var/lib/postgresql";
 const PACKET_BYTES_MAX: usize = 1024;
 const DOWNLOAD_BYTES_MAX: u64 = 1 << 16;
 /// Permission bits of all users except the owner and the group.
@@ -75,15 +77,20 @@ impl Machine for RealWorld {
         });
     }
 
-    async fn test_disks(&self) {
+    async fn test_disks(&self) -> Option<Disk> {
         let writes = spawn_blocking(|| {
             for directory in DISKS {
                 // An error is an answer too. If PostgreSQL gets one, it stops, and Patroni reacts.
                 let _ = files::test_write(directory.into());
             }
+            let space = rustix::fs::statvfs(DATABASE_DISK).ok()?;
+            Some(Disk {
+                size: space.f_blocks * space.f_frsize,
+                free: space.f_bavail * space.f_frsize,
+            })
         });
         // It fails only while the process ends.
-        let _ = writes.await;
+        writes.await.ok()?
     }
 
     async fn ask_haproxy(&self, socket: &Utf8Path, command: &str) -> Result<String, HaproxyError> {

@@ -13,8 +13,8 @@ use ennead_components::{
     ALL, ComponentAction as _, Context, InstanceStatus as _, Subject, backup, etcd, postgres,
 };
 use ennead_model::{
-    Blocked, CloudAction, ComponentName, Condition, Gate, Node, NodeName, Plan, Role, ServerFacts,
-    Step, StepAction, components,
+    Blocked, CloudAction, ComponentName, Condition, Gate, Known, Node, NodeName, Plan, Role,
+    ServerFacts, Step, StepAction, components,
 };
 
 use super::PlanInput;
@@ -202,7 +202,21 @@ pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
     if fleet.running(components::POSTGRES).any(may_lead) {
         "a switchover was requested".clone_into(&mut steps.why);
         let hand_over = HandOver { to: to.cloned(), ..HandOver::of(primary) };
-        steps.run(primary, &postgres::Action::HandOverPrimary(hand_over));
+
+        // A node records each order on its disk, so a full one is not asked. It may not come back
+        // as a replica either.
+        let has_room = |node: &Node| {
+            let facts = input.inventory.nodes.get(&node.name).and_then(Known::known);
+            facts.is_none_or(|it| it.disk_free_bytes >= it.disk_bytes / 100)
+        };
+        match fleet.running(components::POSTGRES).find(|it| may_lead(it) && has_room(it)) {
+            Some(replica) if !has_room(primary) => {
+                steps.run(replica, &postgres::Action::SwitchOver(hand_over));
+            }
+            _ => {
+                steps.run(primary, &postgres::Action::HandOverPrimary(hand_over));
+            }
+        }
     } else if let Some(late) = late {
         refuse(&mut steps, "postgres", &late.to_string(), "see `ennead status`, and try again");
     } else if let Some(to) = to {

@@ -155,6 +155,8 @@ pub(crate) enum AgentCommand {
     Webhooks,
     /// Record when applications and the database answer
     Availability,
+    /// Restart services that have stopped answering
+    Liveness,
     /// Keep the scripts of frontends for pages of other versions
     Scripts,
     /// Keep traffic away from workers that are dead or have a bad network
@@ -211,6 +213,7 @@ impl AgentCommand {
                 | Self::Heartbeats { .. }
                 | Self::Entry { .. }
                 | Self::Availability
+                | Self::Liveness
                 | Self::Scripts
                 | Self::Bypass { .. }
                 | Self::Metrics { .. }
@@ -236,6 +239,7 @@ impl AgentCommand {
                 | Self::Heartbeats { .. }
                 | Self::Entry { .. }
                 | Self::Availability
+                | Self::Liveness
                 | Self::Scripts
                 | Self::Bypass { .. }
                 | Self::Metrics { .. }

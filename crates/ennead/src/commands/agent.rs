@@ -68,6 +68,7 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
             pools::run(&pools::Logins { database, certificate, console }).await;
         }
         AgentCommand::Availability => availability::run().await.or_exit(Exit::Internal)?,
+        AgentCommand::Liveness => ennead_node::liveness::run().await,
         AgentCommand::Scripts => asset_cache::run().await.or_exit(Exit::Internal)?,
         AgentCommand::Bypass { config } => bypass::run(config).await.or_exit(Exit::Internal)?,
         AgentCommand::Containers => ennead_node::containers::run().or_exit(Exit::Internal)?,

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_host::clock;
-use ennead_model::{ComponentName, Inventory, NodeFacts, NodeName, Role, components};
+use ennead_model::{ComponentName, Inventory, Node, NodeFacts, NodeName, Role, components};
 use ennead_planner::plan::{MAINTENANCE, RETIREMENT, UPDATE, UPGRADE};
+use ennead_platform::alerts::{self, Alert};
 use ennead_platform::session::Session;
 use ennead_platform::status::{ABSENT, ComponentStatus, DISK_FULL, NodeStatus, Status, status_of};
 use ennead_platform::{Global, supabase, unlogged};
@@ -62,6 +63,7 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
                 unlogged::warnings(&session, primary)
             );
         }
+        add_alerts(&session, &inventory, &mut status).await;
         let (remaining, hourly) = session.client().requests_left();
         status.api_requests_left = Some(remaining);
 
@@ -89,9 +91,24 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
         }
 
         if !args.watch {
-            return Ok(if status.healthy { Exit::Done } else { Exit::Findings });
+            return Ok(if status.is_well() { Exit::Done } else { Exit::Findings });
         }
         clock::pause_for(WATCH_PAUSE).await;
+    }
+}
+
+async fn add_alerts(session: &Session, inventory: &Inventory, status: &mut Status) {
+    let mut monitors = session.spec().fleet.running(components::PROMETHEUS).peekable();
+    if monitors.peek().is_none() {
+        return;
+    }
+
+    // Each of the others would take until its timeout.
+    let answers =
+        |node: &&Node| inventory.observation(node.name.as_str(), components::PROMETHEUS).is_some();
+    match alerts::firing_on(session, monitors.filter(answers).collect()).await {
+        Ok(all) => status.critical_alerts = all.into_iter().filter(Alert::is_critical).collect(),
+        Err(why) => status.alerts_unknown = Some(why),
     }
 }
 
@@ -195,9 +212,29 @@ fn print(status: &Status) {
     supabase::warnings(&status.open_objects).for_each(ui::line);
     print_findings(&status.certificates);
 
-    let (word, tone) =
-        if status.healthy { ("healthy", Tone::Good) } else { ("NOT healthy", Tone::Bad) };
-    ui::line(format!("{} is {}.", status.platform, ui::paint(word, tone)));
+    print_verdict(status);
+}
+
+fn print_verdict(status: &Status) {
+    for Alert { name, summary, runbook, .. } in &status.critical_alerts {
+        ui::line(format!("{}: {name}: {summary}; {runbook}", ui::paint("alert", Tone::Bad)));
+    }
+    if let Some(why) = &status.alerts_unknown {
+        ui::line(format!("{}: which alerts fire: {why}", ui::paint("unknown", Tone::Bad)));
+    }
+
+    let platform = &status.platform;
+    let not_healthy = ui::paint("NOT healthy", Tone::Bad);
+    ui::line(if status.is_well() {
+        format!("{platform} is {}.", ui::paint("healthy", Tone::Good))
+    } else if !status.healthy || status.critical_alerts.is_empty() {
+        format!("{platform} is {not_healthy}.")
+    } else {
+        format!(
+            "{platform} is {not_healthy}: its services run, but a critical alert fires. An alert \
+             ends some minutes after its cause."
+        )
+    });
 }
 
 /// Prints the operation for which a node is out of use.

@@ -67,7 +67,7 @@ fn grouped(spec: &Spec, firing: &BTreeSet<Firing>) -> Vec<Alert> {
             runbook: sentence(&alert.runbook),
             since: ago(clock::now().duration_since(alert.since).as_secs()),
             links: links(spec, alert),
-            is_critical: alert.severity == "critical",
+            is_critical: alert.is_critical(),
         });
     }
     alerts

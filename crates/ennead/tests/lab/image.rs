@@ -179,6 +179,16 @@ fn a_replica_that_was_away_follows_again_by_itself() {
 }
 
 #[test]
+fn a_hung_replay_loses_no_commit_among_three_members() {
+    run_in_image("hung_replay.py 3", &[]);
+}
+
+#[test]
+fn a_hung_replay_loses_no_commit_among_four_members() {
+    run_in_image("hung_replay.py 4", &[]);
+}
+
+#[test]
 fn reads_avoid_replicas_that_are_behind() {
     run_with_files("reads.py", NODES, &[]);
 }
@@ -320,6 +330,12 @@ fn each_alert_fires_when_it_should_and_only_then() {
         for alert in rule_text.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
             assert!(test_text.contains(alert), "{tests:?} do not test {alert}");
             assert!(readme.contains(&format!("**{alert}**")), "no README explains {alert}");
+        }
+        for rule in rule_text.split("- alert: ").skip(1) {
+            // A reboot or a failover leaves a gap in the data, after which it would begin again.
+            let name = rule.lines().next().unwrap();
+            let hint = "give it `keep_firing_for: TIME`, or `# No keep_firing_for: REASON`";
+            assert!(rule.contains("keep_firing_for: "), "{name} ends at each gap: {hint}");
         }
 
         let mut promtool = Command::new(image.join("usr/bin/promtool"));

@@ -262,7 +262,10 @@ impl TestLab {
     pub(super) fn status(&self) -> Value {
         let answer = self.place.run("status --json");
         let (code, status) = (answer.code, answer.json());
-        let exit = if status["healthy"] == true { Exit::Done } else { Exit::Findings };
+        let has_no_alert =
+            status["critical_alerts"][0].is_null() && status["alerts_unknown"].is_null();
+        let exit =
+            if status["healthy"] == true && has_no_alert { Exit::Done } else { Exit::Findings };
         assert_eq!(code, exit as i32, "{status}");
         status
     }

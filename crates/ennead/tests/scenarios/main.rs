@@ -47,6 +47,7 @@ mod move_in;
 mod neighbours;
 mod nine;
 mod old_keys;
+mod on_call;
 mod operator;
 mod ordinary_machine;
 mod people;
@@ -109,6 +110,7 @@ const SCENARIOS: &[Scenario] = &[
     ("examples", examples::checks),
     ("web", web::checks),
     ("monitoring", monitoring::checks),
+    ("on-call", on_call::checks),
     ("first-run", first_run::checks),
     ("harm", harm::checks),
     ("laptop", laptop::checks),

@@ -2,18 +2,16 @@
 //!
 //! `docs/reference/plan.md` names these checks beside the lines that they show.
 
-mod alerts;
-mod crm;
+pub(super) mod alerts;
+pub(super) mod crm;
 mod losses;
 mod reach;
 
-use std::process::Command;
-
 use super::checks::Checks;
-use super::lab::{POSTGREST, Platform, TestLab, in_repository, require_packages, wait_until};
+use super::lab::{POSTGREST, Platform, TestLab, require_packages, wait_until};
 use super::recover::wait_for_a_backup;
 use super::vpn;
-use crate::support::{Answer, preset};
+use crate::support::preset;
 
 /// The nodes with Prometheus, and their private addresses.
 const MONITORS: [(&str, &str); 3] = [
@@ -34,7 +32,9 @@ pub(super) fn checks() -> Checks {
     checks.require("the images are built", build);
     checks.require("the platform comes up", |lab| {
         lab.expect_up();
-        alerts::install_receivers(lab);
+        for (node, _) in MONITORS {
+            alerts::install_receiver(lab, node);
+        }
     });
     checks.require("the CRM is deployed", |lab| {
         lab.run("deploy").succeeds();
@@ -77,14 +77,7 @@ fn build(lab: &TestLab) {
     let memory_kb: u64 = memory.split_whitespace().nth(1).unwrap().parse().unwrap();
     assert!(memory_kb >= MEMORY_KB_MIN, "NOT RUN: nine servers need 16 GB of memory");
 
-    let mut bases = Command::new(in_repository("scripts/base-images"));
-    run(bases.args(["python", "node", "nginx", "postgrest"])).succeeds();
-    super::web::copy_the_crm(lab);
-    lab.run("deploy --build-only").succeeds();
-}
-
-fn run(command: &mut Command) -> Answer {
-    command.output().unwrap().into()
+    crm::build(lab);
 }
 
 /// Skips the scenario if the idle platform never leaves a quarter of a CPU. Leases would then end

@@ -60,7 +60,7 @@ pub(super) fn checks() -> Checks {
     );
 
     checks.run("`status` fits into 100 columns", |lab| {
-        wait_until("the platform is healthy", || lab.status()["healthy"] == true);
+        wait_until("`status` is content", || lab.run("status").code == 0);
         let status = lab.run("status").out;
         assert!(
             status.lines().all(|it| it.len() <= 100) && status.contains("postgres:primary"),

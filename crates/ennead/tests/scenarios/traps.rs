@@ -85,5 +85,7 @@ pub(super) fn run_the_hourly_checks(lab: &TestLab) {
     let survey = "systemctl start ennead-survey && ennead node metrics --of postgres";
     let metrics = lab.on_ok(&lab.primary(), survey);
     assert!(metrics.contains("bait_id_seq"), "{metrics}");
+    // An alert of an earlier check may still fire.
+    super::lab::wait_until("`status` is content", || lab.run("status").code == 0);
     expect_no_strike(lab, &["status"]);
 }

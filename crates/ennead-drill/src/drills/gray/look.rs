@@ -107,7 +107,7 @@ pub(super) async fn alert(
     let lingers = |alert: &Alert| match fault {
         Gray::FrozenHaproxy => false,
         Gray::StalledDisk => alert.name == "DiskStalled",
-        _ => alert.name == "NetworkBad",
+        _ => ["NetworkBad", "LoadBalancerCutOff"].contains(&alert.name.as_str()),
     };
     let describe = |alert: Alert| {
         if alert.since >= since {

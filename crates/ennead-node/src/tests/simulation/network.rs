@@ -27,6 +27,8 @@ pub(super) enum Fault {
     /// Its private network is cut for 20 s in every 40.
     Flapping,
     StalledDisk,
+    /// Only the guards notice it: the simulated database keeps writing.
+    FullDisk,
     FrozenHaproxy,
     /// Its applications answer no check.
     SilentApplications,

@@ -150,7 +150,7 @@ impl Machine for NodeWorld {
         self.state().nodes[self.node].memory.files.insert(path.to_string(), text);
     }
 
-    async fn test_disks(&self) {
+    async fn test_disks(&self) -> Option<ennead_database::Disk> {
         let has_bug = self.state().has(self.node, Fault::Bug);
         self.state().nodes[self.node].faults.retain(|fault| *fault != Fault::Bug);
         assert!(!has_bug, "a simulated bug");
@@ -158,6 +158,8 @@ impl Machine for NodeWorld {
         while self.state().has(self.node, Fault::StalledDisk) {
             pause_for(TICK).await;
         }
+        let free = if self.state().has(self.node, Fault::FullDisk) { 0 } else { 100 << 30 };
+        Some(ennead_database::Disk { size: 160 << 30, free })
     }
 
     async fn ask_haproxy(&self, socket: &Utf8Path, command: &str) -> Result<String, HaproxyError> {

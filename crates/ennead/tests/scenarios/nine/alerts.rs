@@ -7,7 +7,7 @@ use super::{MONITORS, query, wait_for_health};
 use crate::lab::{TestLab, wait_until};
 
 /// Each Alertmanager has a receiver on its own node, because no firewall guards loopback.
-pub(super) const WEBHOOK: &str =
+pub(crate) const WEBHOOK: &str =
     "\n[components.prometheus]\nwebhooks = [\"http://127.0.0.1:9911/alerts\"]\n";
 const UNIT: &str = "[Unit]
 Before=prometheus-alertmanager.service
@@ -34,16 +34,15 @@ const EXPECTED: [(&str, &str, &str); 3] = [
     ("DiskFull", "mountpoint", "/srv/uploads"),
 ];
 
-pub(super) fn install_receivers(lab: &TestLab) {
-    for (node, _) in MONITORS {
-        for (path, text) in [
-            ("/root/receiver.py", crate::operator::RECEIVER),
-            ("/etc/systemd/system/receiver.service", UNIT),
-        ] {
-            lab.place.ennead_with_input(&["ssh", node, "--", "tee", path], text).succeeds();
-        }
-        lab.on_ok(node, "systemctl enable --now receiver");
+/// It appends each message to `/root/received`.
+pub(crate) fn install_receiver(lab: &TestLab, node: &str) {
+    for (path, text) in [
+        ("/root/receiver.py", crate::operator::RECEIVER),
+        ("/etc/systemd/system/receiver.service", UNIT),
+    ] {
+        lab.place.ennead_with_input(&["ssh", node, "--", "tee", path], text).succeeds();
     }
+    lab.on_ok(node, "systemctl enable --now receiver");
 }
 
 /// Causes the three alerts, perhaps while the server of one Prometheus is off.

@@ -1,10 +1,12 @@
 //! The CRM on nine servers, and a visitor who is signed in to it.
 
+use std::process::Command;
+
 use serde_json::Value;
 
 use super::{MONITORS, WORKERS, query};
-use crate::lab::{TestLab, wait_until};
-use crate::support::command_output;
+use crate::lab::{TestLab, in_repository, wait_until};
+use crate::support::{Answer, command_output};
 use crate::visitor::Visitor;
 
 const PASSWORD: &str = "only-for-tests";
@@ -13,9 +15,16 @@ const COOKIES: &str = "cookies";
 const ACCOUNT: &str = "account";
 
 #[track_caller]
-pub(super) fn sql(lab: &TestLab, text: &str) -> String {
+pub(crate) fn sql(lab: &TestLab, text: &str) -> String {
     let answer = lab.place.ennead(&["psql", "-d", "crm", "--", "-qAtc", text]);
     answer.succeeds().out.trim().to_owned()
+}
+
+pub(crate) fn build(lab: &TestLab) {
+    let mut bases = Command::new(in_repository("scripts/base-images"));
+    Answer::from(bases.args(["python", "node", "nginx", "postgrest"]).output().unwrap()).succeeds();
+    crate::web::copy_the_crm(lab);
+    lab.run("deploy --build-only").succeeds();
 }
 
 /// Sends JSON once, and returns the answer. It has an `id` if a row was stored.
@@ -28,7 +37,7 @@ fn post(lab: &TestLab, address: &str, path: &str, body: &str, more: &[&str]) -> 
     command_output("curl", &[&options[..], &request, &["-w", "%{errormsg}"], more].concat())
 }
 
-pub(super) fn sign_in(lab: &TestLab) {
+pub(crate) fn sign_in(lab: &TestLab) {
     let sample = format!("SAMPLE_PASSWORD={PASSWORD} python -m crm.sample");
     lab.place.ennead(&["app", "exec", "crm-api", "--", "sh", "-c", &sample]).succeeds();
     let account = sql(lab, "SELECT id FROM public.accounts LIMIT 1");
@@ -42,7 +51,7 @@ pub(super) fn sign_in(lab: &TestLab) {
 }
 
 /// Adds a note to an account. Returns its ID, or the answer if the write was not acknowledged.
-pub(super) fn write(lab: &TestLab, address: &str) -> Result<String, String> {
+pub(crate) fn write(lab: &TestLab, address: &str) -> Result<String, String> {
     let path = lab.place.get(ACCOUNT) + "/activities";
     let answer = post(lab, address, &path, r#"{"kind": "note", "text": "Called."}"#, &[]);
     let note: Value = serde_json::from_str(&answer).unwrap_or_default();
@@ -50,7 +59,7 @@ pub(super) fn write(lab: &TestLab, address: &str) -> Result<String, String> {
 }
 
 /// Makes a change while the visitor writes through both sites: see [`Visitor::during`].
-pub(super) fn while_writing(lab: &TestLab, change: impl FnOnce()) {
+pub(crate) fn while_writing(lab: &TestLab, change: impl FnOnce()) {
     let visitor = Visitor {
         write: &|address| write(lab, address),
         stored: &|| sql(lab, "SELECT id FROM public.activities"),

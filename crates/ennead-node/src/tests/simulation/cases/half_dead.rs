@@ -95,3 +95,23 @@ async fn a_worker_that_flaps_gets_requests_again_only_after_a_quiet_minute() {
     platform.run_for(seconds(10)).await;
     platform.expect(is_used(&platform), "it serves again");
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_primary_with_a_full_disk_hands_over_only_if_the_replicas_have_room() {
+    for (others, moves) in [(&[][..], true), (&["crm-ctrl-hil-1"], false)] {
+        let mut platform = Simulation::of_preset("default").await;
+        let primary = platform.state().primary().unwrap();
+
+        platform.cause(primary, Fault::FullDisk);
+        for other in others {
+            platform.cause(platform.node(other), Fault::FullDisk);
+        }
+        platform.run_for(seconds(45)).await;
+
+        let has_moved = platform.state().primary() != Some(primary);
+        platform
+            .expect(has_moved == moves, &format!("with {others:?} full too, it moves: {moves}"));
+        let is_on = platform.state().cloud.fenced.is_empty();
+        platform.expect(is_on, "no server is switched off");
+    }
+}
