@@ -107,7 +107,7 @@ def setUpModule():
     install("data", TUNNEL)
     install("rest", POOLER, "/etc/kubelet/runc")
     write("/usr/local/bin/runc", "#!/bin/sh\n")
-    shell(f"""chmod +x /usr/local/bin/runc; mkdir -p /etc/ennead /var/lib/ennead-pooler
+    shell(f"""chmod +x /usr/local/bin/runc; mkdir -p /etc/ennead /var/lib/ennead-pooler /var/lib/ennead-tunnel
         ip link set lo up; ip address add {LOCAL}/32 dev lo""")
     certify("/etc/ennead/ca.pem", "ca", by="")
     certify(f"{TUNNEL}/postgres-tunnel.pem", "postgres-tunnel")
