@@ -147,7 +147,7 @@ pub struct Vault {
     pub(super) recipients: Recipients,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) lockout: Option<Lockout>,
-    /// The public keys for SSH and the VPN of people who were removed.
+    /// The public keys for the vault, SSH and the VPN of people who were removed.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) revoked_keys: BTreeSet<String>,
     /// Whether `up` has run with it outside the lab.

@@ -82,7 +82,8 @@ impl Vault {
         }
     }
 
-    /// Returns whether [`Self::revoke_key`] has recorded a key.
+    /// Returns whether [`Self::revoke_key`] has recorded a key, or it was once removed from the
+    /// recipients.
     pub fn has_revoked(&self, key: &str) -> bool {
         self.revoked_keys.contains(key)
     }

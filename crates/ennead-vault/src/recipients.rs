@@ -148,7 +148,7 @@ impl Vault {
         }
 
         let name = name.clone();
-        self.recipients.0.remove(&name);
+        self.revoked_keys.extend(self.recipients.0.remove(&name));
         Ok(())
     }
 }

@@ -227,7 +227,9 @@ async fn dispatch_node(global: &Global, command: &NodeCommand) -> Result<Exit, C
 async fn dispatch_people(global: &Global, command: &PeopleCommand) -> Result<Exit, CommandError> {
     match command {
         PeopleCommand::List { json } => commands::people::list(global, *json).await,
-        PeopleCommand::Add { name, key } => commands::people::add(global, name, key).await,
+        PeopleCommand::Add { name, key, returning } => {
+            commands::people::add(global, name, key, *returning).await
+        }
         PeopleCommand::Key => commands::people::print_key(global),
         PeopleCommand::Remove(args) => {
             commands::people::remove(global, args, &async || up(global).await).await

@@ -20,6 +20,9 @@ pub(crate) enum PeopleCommand {
         name: String,
         /// The public key that `ennead people key` prints on their machine: age1...
         key: String,
+        /// Accept a key that was removed before
+        #[arg(long)]
+        returning: bool,
     },
     /// Print your public key, with which an operator can add you
     Key,

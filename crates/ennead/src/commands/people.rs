@@ -63,7 +63,12 @@ pub(crate) fn print_key(global: &Global) -> Result<Exit, CommandError> {
     Ok(Exit::Done)
 }
 
-pub(crate) async fn add(global: &Global, name: &str, key: &str) -> Result<Exit, CommandError> {
+pub(crate) async fn add(
+    global: &Global,
+    name: &str,
+    key: &str,
+    is_returning: bool,
+) -> Result<Exit, CommandError> {
     let key = check_recipient(name, key).map_err(|error| vault_error(&error))?;
     // It does not save the vault, which is refused while the list beside it differs. This command
     // repairs that list.
@@ -73,6 +78,11 @@ pub(crate) async fn add(global: &Global, name: &str, key: &str) -> Result<Exit, 
     let mut vault = OperatorVault::of(global, session.spec());
     let own = vault.files().own_recipients().map_err(|error| vault_error(&error))?;
     let former = session.vault().recipients().find(|(_, known)| *known == key).map(|it| it.0);
+    if former.is_none() && session.vault().has_revoked(&key) && !is_returning {
+        return Err(CommandError::blocked("this key belongs to an operator who was removed")
+            .hint("if they have come back, and nobody else can have their key, add --returning"));
+    }
+
     let adding = async {
         if !vault.exists()? {
             vault.open(false)?;

@@ -25,4 +25,9 @@ fn an_added_operator_is_listed_and_opens_the_vault_and_adding_again_changes_noth
 
     add(&bert).fails_with(Exit::Usage).expect_error("anna already has access, with another key");
     assert!(vault() == before, "the vault has changed");
+
+    place.run("secret recipients remove anna").succeeds();
+    add(&anna).fails_with(Exit::Blocked).expect_error("was removed").expect_hint("--returning");
+    place.ennead(&["people", "add", "anna", key(&anna).trim(), "--returning"]).succeeds();
+    assert!(add(&anna).succeeds().out.contains("already"));
 }
