@@ -76,17 +76,29 @@ impl<'a> Destination<'a> {
             self.offer_template().await?;
         }
 
-        let path = format!("{}/{BULK}", stream(self.settings));
-        let mut lines_max = lines.len();
+        let (mut lines_max, mut is_second_try) = (lines.len(), false);
         while !lines.is_empty() {
             let mut body = String::new();
             let counts: Vec<usize> =
                 lines.iter().take(lines_max).map(|line| line.append_to(&mut body)).collect();
 
-            match self.call(Method::POST, &path, "application/x-ndjson", body).await? {
-                (StatusCode::OK, answer) => self.settle(lines, &counts, &answer)?,
-                (StatusCode::PAYLOAD_TOO_LARGE, _) if counts.len() > 1 => {
-                    lines_max = counts.len() / 2;
+            match self.send_bulk(body).await? {
+                (StatusCode::OK, answer) => {
+                    self.settle(lines, &counts, &answer)?;
+                    (lines_max, is_second_try) = (counts.len() * 2, false);
+                }
+                // A web application firewall refuses a whole request for the text of one line.
+                (code @ (StatusCode::FORBIDDEN | StatusCode::PAYLOAD_TOO_LARGE), _) => {
+                    if counts.len() > 1 {
+                        lines_max = counts.len() / 2;
+                    } else if std::mem::take(&mut is_second_try) {
+                        self.replace_first(lines, code).await?;
+                    } else if self.send_bulk(String::new()).await?.0 == code {
+                        return Err(format!("the destination answers {code}"));
+                    } else {
+                        // It takes requests, but may have refused all a moment ago.
+                        is_second_try = true;
+                    }
                 }
                 (code, _) => return Err(format!("the destination answers {code}")),
             }
@@ -94,6 +106,27 @@ impl<'a> Destination<'a> {
 
         self.has_template = true;
         Ok(())
+    }
+
+    /// Sends a note in place of the first line, which was refused by itself. If the destination
+    /// takes no note either, the line stays.
+    async fn replace_first(
+        &mut self,
+        lines: &mut Vec<Line>,
+        code: StatusCode,
+    ) -> Result<(), String> {
+        let [_, note] = lines[0].simpler_items();
+        let (StatusCode::OK, answer) = self.send_bulk(note).await? else {
+            return Err(format!("the destination answers {code}"));
+        };
+        self.settle(lines, &[1], &answer)?;
+        self.refusal = Some(code.to_string());
+        Ok(())
+    }
+
+    async fn send_bulk(&self, body: String) -> Result<(StatusCode, Vec<u8>), String> {
+        let path = format!("{}/{BULK}", stream(self.settings));
+        self.call(Method::POST, &path, "application/x-ndjson", body).await
     }
 
     /// Removes the lines that have arrived. `counts` has the number of items of each that was sent.
@@ -118,8 +151,9 @@ impl<'a> Destination<'a> {
                 Some(0) => {}
                 Some(_) => self.refusal = Some(first.describe()),
                 None => {
-                    // Mappings refuse with 400, and pipelines also with 500.
-                    let is_suspect = matches!(first.status, 400 | 500);
+                    // Mappings refuse with 400. Pipelines also do with 500, or with 403 if they
+                    // send the line to another index.
+                    let is_suspect = matches!(first.status, 400 | 403 | 500);
                     if line.is_suspect || !is_suspect {
                         result = Err(format!("lines are refused with {}", first.describe()));
                     }

@@ -8,6 +8,7 @@ use std::net::IpAddr;
 use ennead_components::elasticsearch::Settings;
 use ennead_model::sha256_hex;
 use jiff::Timestamp;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 /// The fields of the journal that are used.
@@ -22,6 +23,26 @@ pub(super) struct Line {
     document: String,
     /// Whether the last refusal may have been about this line, and not about the destination.
     pub(super) is_suspect: bool,
+}
+
+/// A line of JSON. Never parse one into a [`Value`]: a crafted one overflows the stack.
+#[derive(Deserialize)]
+struct Leveled {
+    level: String,
+}
+
+/// A request that a load balancer has logged.
+#[derive(Deserialize)]
+struct Request {
+    #[serde(rename = "request_id")]
+    id: String,
+    client: Option<String>,
+    host: Option<String>,
+    method: Option<String>,
+    path: Option<String>,
+    status: Option<i64>,
+    duration_ms: Option<i64>,
+    bytes: Option<i64>,
 }
 
 /// Returns the name of the data stream, in Elastic's scheme `TYPE-DATASET-NAMESPACE`.
@@ -59,9 +80,9 @@ impl Line {
         let service = field("SYSLOG_IDENTIFIER").or_else(|| field("_COMM"));
 
         // The journal has `info` for every line of JSON.
-        let inner: Value = serde_json::from_str(&message).unwrap_or_default();
+        let own = serde_json::from_str::<Leveled>(&message).ok().map(|it| it.level);
         let usual = integer("PRIORITY").and_then(|it| LEVELS.get(it).copied());
-        let level = inner["level"].as_str().filter(|it| it.len() <= 16).or(usual);
+        let level = own.as_deref().filter(|it| it.len() <= 16).or(usual);
 
         let mut document = json!({
             "@timestamp": time,
@@ -76,8 +97,10 @@ impl Line {
             document["orchestrator"] = json!({ "resource": { "type": "pod", "name": pod } });
         } else {
             document["process"] = json!({ "pid": integer("_PID") });
-            if service.as_deref() == Some("haproxy") && inner["request_id"].is_string() {
-                add_request(&mut document, &inner);
+            if service.as_deref() == Some("haproxy")
+                && let Ok(request) = serde_json::from_str(&message)
+            {
+                add_request(&mut document, &request);
             }
         }
 
@@ -93,38 +116,47 @@ impl Line {
     /// A suspect is followed by two simpler forms with the same ID, so the first that is accepted
     /// stays. That tells a bad line from a destination that takes nothing, whatever the error says.
     pub(super) fn append_to(&self, body: &mut String) -> usize {
-        let action = format!("{{\"create\":{{\"_id\":\"{:.32}\"}}}}\n", sha256_hex(&self.cursor));
-        body.extend([action.as_str(), self.document.as_str(), "\n"]);
+        body.push_str(&self.item(&self.document));
         if !self.is_suspect {
             return 1;
         }
+        body.extend(self.simpler_items());
+        3
+    }
 
+    /// Returns two items of a bulk request: its text without the other fields, and a note that says
+    /// where it is in the journal.
+    pub(super) fn simpler_items(&self) -> [String; 2] {
         let document: Value = serde_json::from_str(&self.document).unwrap_or_default();
         let (node, service) = (&document["host"]["name"], &document["service"]["name"]);
         let text = document["message"].as_str().unwrap_or_default();
-        for message in [
+        let messages = [
             format!("Refused with its fields, from {service} on {node}: {text}"),
             format!("Refused: on {node}, see journalctl --all -n1 --cursor '{}'", self.cursor),
-        ] {
+        ];
+        messages.map(|message| {
             let simpler = json!({ "@timestamp": document["@timestamp"], "message": message });
-            body.extend([action.as_str(), simpler.to_string().as_str(), "\n"]);
-        }
-        3
+            self.item(&simpler.to_string())
+        })
+    }
+
+    fn item(&self, document: &str) -> String {
+        format!("{{\"create\":{{\"_id\":\"{:.32}\"}}}}\n{document}\n", sha256_hex(&self.cursor))
     }
 }
 
 /// Adds the fields of a request that a load balancer has logged.
-fn add_request(document: &mut Value, request: &Value) {
-    let word = |name: &str| request[name].as_str();
-    let number = |name: &str| request[name].as_i64().filter(|it| *it >= 0);
+fn add_request(document: &mut Value, request: &Request) {
+    let known = |number: Option<i64>| number.filter(|it| *it >= 0);
+    let client = request.client.as_ref().filter(|it| it.parse::<IpAddr>().is_ok());
 
-    let nanoseconds = number("duration_ms").map(|it| it.saturating_mul(1_000_000));
+    let nanoseconds = known(request.duration_ms).map(|it| it.saturating_mul(1_000_000));
     document["event"]["duration"] = json!(nanoseconds);
-    document["client"]["ip"] = json!(word("client").filter(|it| it.parse::<IpAddr>().is_ok()));
-    document["url"] = json!({ "domain": word("host"), "path": word("path") });
+    document["client"]["ip"] = json!(client);
+    document["url"] = json!({ "domain": request.host, "path": request.path });
     document["http"] = json!({
-        "request": { "id": word("request_id"), "method": word("method") },
-        "response": { "status_code": number("status"), "bytes": number("bytes") },
+        "request": { "id": request.id, "method": request.method },
+        "response": { "status_code": known(request.status), "bytes": known(request.bytes) },
     });
 }
 

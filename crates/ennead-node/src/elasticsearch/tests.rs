@@ -21,6 +21,8 @@ struct Store {
     /// The status of all items, in place of the usual one.
     refuses_all: Option<u16>,
     is_busy: bool,
+    /// How many requests a proxy still refuses.
+    forbids: usize,
     /// Whether a proxy replaces the answer by its own page.
     garbles: bool,
 }
@@ -34,6 +36,7 @@ impl Store {
         match self.refuses_all {
             Some(status) => status,
             None if is_bad => 400,
+            None if message.contains("rerouted") => 403,
             None if self.is_busy && message == "later" => 429,
             None if self.messages.contains_key(id) => 409,
             None => {
@@ -48,6 +51,11 @@ impl Store {
         let rows: Vec<Value> = body.lines().map(|row| serde_json::from_str(row).unwrap()).collect();
         if rows.len() > 12 {
             return (StatusCode::PAYLOAD_TOO_LARGE, String::new());
+        }
+
+        if body.contains("<script>") || self.forbids > 0 {
+            self.forbids = self.forbids.saturating_sub(1);
+            return (StatusCode::FORBIDDEN, String::new());
         }
 
         let mut items = Vec::new();
@@ -122,7 +130,7 @@ async fn a_line_waits_until_it_has_arrived_and_arrives_once() {
 
     store.lock().unwrap().garbles = false;
     destination.deliver(&mut waiting).await.unwrap_err();
-    assert_eq!(stored(&store), ["a", "b", "c", "d", "same"]);
+    assert_eq!(stored(&store), ["a", "b", "c", "d", "same", "same", "x"]);
 
     store.lock().unwrap().is_busy = false;
     destination.deliver(&mut waiting).await.unwrap();
@@ -145,6 +153,35 @@ async fn a_line_that_is_refused_for_good_leaves_a_trace_and_blocks_nothing() {
     assert!(stored[1].ends_with("--cursor 'i=1'"), "{stored:?}");
     assert_eq!(stored[2..], ["fine"]);
     assert!(destination.refusal.is_some());
+}
+
+#[tokio::test]
+async fn a_line_that_is_forbidden_blocks_nothing_but_a_revoked_key_loses_no_line() {
+    let (settings, store) = start().await;
+    let mut destination = Destination::new(&settings, "key").unwrap();
+    let mut waiting = lines(&["a", "<script>", "b", "rerouted", "c"]);
+
+    store.lock().unwrap().forbids = 100;
+    assert!(destination.deliver(&mut waiting).await.unwrap_err().contains("403"));
+    assert_eq!(waiting.len(), 5);
+
+    store.lock().unwrap().forbids = 1;
+    destination.deliver(&mut vec![waiting.remove(0)]).await.unwrap();
+    destination.deliver(&mut waiting).await.unwrap();
+    let stored = stored(&store);
+    assert!(stored[0].ends_with("'i=1'") && stored[1].ends_with("'i=3'"), "{stored:?}");
+    assert_eq!(stored[2..], ["a", "b", "c"]);
+}
+
+#[test]
+fn a_line_that_is_parsed_again_and_again_overflows_no_stack() {
+    let mut text = "0".to_owned();
+    for _ in 0..100 {
+        let quoted = text.replace('\\', "\\u005c").replace('"', "\\u0022");
+        let raw = format!(r#"{{"$serde_json::private::RawValue":"{quoted}"}}"#);
+        text = format!("{}{raw}{}", "[".repeat(120), "]".repeat(120));
+    }
+    assert_eq!(lines(&[&format!(r#"{{"level": {text}, "other": {text}}}"#)]).len(), 1);
 }
 
 #[test]
