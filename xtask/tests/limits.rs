@@ -33,7 +33,8 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
     ),
     (
         "It only adds to a unit that is defined elsewhere.",
-        "priority.rs metrics/restart.conf volume_backup/sandbox.conf",
+        "priority.rs metrics/restart.conf volume_backup/sandbox.conf
+         ennead-deploy/src/deploy_keys/gateway.rs",
     ),
     (
         "It handles no data of applications, at most names and counters.",

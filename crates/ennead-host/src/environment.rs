@@ -35,6 +35,11 @@ pub fn is_root() -> bool {
     nix::unistd::getuid().is_root()
 }
 
+/// Sends SIGTERM to this process's group. It starts no program, so a limit on tasks is fine.
+pub fn end_process_group() -> std::io::Result<()> {
+    Ok(rustix::process::kill_current_process_group(rustix::process::Signal::TERM)?)
+}
+
 /// Returns who runs this process, as `account@machine`. With `sudo`, it is the account that called
 /// `sudo`.
 pub fn person() -> String {

@@ -13,6 +13,10 @@ use crate::action::file;
 /// The file with the node's [`Gateway`].
 pub const GATEWAY_PATH: &str = "/etc/ennead/deploy-keys.json";
 pub(crate) const SSHD_PATH: &str = "/etc/ssh/sshd_config.d/ennead-deploy-keys.conf";
+/// The slice in which all commands of deploy keys run. A stolen key can start any number of them.
+pub const SLICE: &str = "deploykeys.slice";
+const SLICE_SETTINGS: &str =
+    "# Written by ennead.\n[Slice]\nCPUWeight=10\nMemoryMax=384M\nTasksMax=512\n";
 
 /// What the node must know of the platform.
 #[derive(Debug, Serialize, Deserialize)]
@@ -22,7 +26,7 @@ pub struct Gateway {
     pub registries: Vec<Ipv4Addr>,
 }
 
-pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 2] {
+pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 3] {
     let (server_type, components) = (String::new(), BTreeSet::new());
     let node = Node { server_type, components, memory_bytes: 0, cores: 0, ..node.clone() };
     let registries = context.fleet.running(components::REGISTRY).map(|it| it.address).collect();
@@ -35,5 +39,6 @@ pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 2] {
     [
         file(GATEWAY_PATH, serde_json::json!(Gateway { node, registries }).to_string()),
         file(SSHD_PATH, sshd),
+        file(&format!("/etc/systemd/system/{SLICE}"), SLICE_SETTINGS),
     ]
 }

@@ -7,9 +7,9 @@ use std::time::Duration;
 use ennead_audit::Verdict;
 use ennead_components::home::{HOLDER_PATH, LOCK_PATH};
 use ennead_components::kubernetes::apps::Origin;
-use ennead_components::kubernetes::deploy_keys::Gateway;
+use ennead_components::kubernetes::deploy_keys::{Gateway, SLICE};
 use ennead_host::clock::{self, pause_for, wait_until};
-use ennead_host::{Agent, Command, Host as _, LocalHost, environment, files, terminal};
+use ennead_host::{Agent, environment, files, terminal};
 use ennead_model::{App, AppName};
 use ennead_platform::progress::tell_while;
 use ennead_terminal::error::{CommandError, OrExit as _};
@@ -61,10 +61,10 @@ fn ended() -> CommandError {
 pub async fn authorize(user: &str, key: &str) -> Result<Option<String>, CommandError> {
     let id = id(key);
     if user == "root" && current(&open_here()?.1, &id).await?.is_some() {
-        return Ok(Some(format!(
-            r#"restrict,pty,command="{} {id}" ssh-ed25519 {key}"#,
-            Agent::ServeKey
-        )));
+        // With `exec`, the command keeps the session's process ID, and so leads its process group.
+        let limited = format!("exec systemd-run --quiet --scope --collect --slice={SLICE}");
+        let command = format!("{limited} {} {id}", Agent::ServeKey);
+        return Ok(Some(format!(r#"restrict,pty,command="{command}" ssh-ed25519 {key}"#)));
     }
     Ok(None)
 }
@@ -103,8 +103,7 @@ pub async fn serve(id: &str) -> Result<Answer, CommandError> {
         }
 
         // This process leads its process group.
-        let end = Command::new("sh").args(["-c", &format!("kill -TERM -{}", std::process::id())]);
-        if let Err(error) = LocalHost::new("this node").run(&end).await {
+        if let Err(error) = environment::end_process_group() {
             tracing::warn!(%error, "cannot end the session of a revoked key");
         }
     });

@@ -101,6 +101,7 @@ pub(super) fn checks() -> Checks {
             let ci = Ci::new(lab, "github");
             let mut follow = ci.command(&["logs", "counter", "--follow"]).spawn().unwrap();
             ci.ennead(&["app", "list"]).succeeds();
+            expect_limits(lab);
 
             lab.run("app deploy-key remove github").succeeds();
             ci.ennead(&["app", "list"]).fails_with(Exit::Usage).expect_error("deploy key");
@@ -120,6 +121,14 @@ pub(super) fn checks() -> Checks {
     });
 
     checks
+}
+
+/// Waits until a key's `logs --follow` runs in the slice for all keys.
+fn expect_limits(lab: &TestLab) {
+    let slice = "systemctl show --value -p MemoryMax -p TasksMax deploykeys.slice; \
+                 ps -eo slice,args | grep '^deploykeys.slice .* logs'";
+    wait_until("it runs within limits", || lab.on("core-4", slice).code == 0);
+    assert!(lab.on_ok("core-4", slice).starts_with("402653184\n512\n"));
 }
 
 fn import(lab: &TestLab) {
