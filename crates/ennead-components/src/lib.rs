@@ -43,6 +43,7 @@ pub mod leaf;
 mod limits;
 pub mod liveness;
 pub mod logs;
+mod memory;
 pub mod metrics;
 mod monitoring;
 mod notice;

@@ -53,7 +53,7 @@ impl Script {
     }
 }
 
-/// Returns a regular expression that finds the same part of a path as [`Script::at`].
+/// Returns a regular expression that matches the same paths as [`Script::at`].
 pub(crate) fn pattern() -> String {
     format!("/({DIRECTORIES})/.*[.]({EXTENSIONS})$")
 }

@@ -7,6 +7,17 @@ const SYSTEM_GB: u64 = 20;
 /// The journal that holds an hour of 100,000 requests a minute, in GiB. Measured: 512 MiB hold four
 /// minutes.
 const REQUESTS_GIB: u32 = 8;
+/// The size of a disk whose server type is not in the catalogue, in GB: that of the smallest.
+const UNKNOWN_DISK_GB: u64 = 40;
+/// The most that pods must leave free, in percent of the disk. They are evicted whoever has filled
+/// it, so a larger reserve would stop applications on a node that has plenty of room.
+pub(crate) const RESERVE_MAX_PERCENT: u64 = 15;
+
+/// Returns the size of a server's own disk in MiB.
+pub(crate) fn size_mib(node: &Node) -> u64 {
+    let server = Catalogue::embedded().server_type(&node.server_type);
+    (server.map_or(UNKNOWN_DISK_GB, |it| it.disk_gb) * 1_000_000_000) >> 20
+}
 
 /// Returns the size of a load balancer's journal in GiB, which is at most a tenth of the disk;
 /// `None` for other nodes.

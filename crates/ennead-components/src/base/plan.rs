@@ -32,6 +32,7 @@ const AUTHORIZED_KEYS_PATH: &str = "/root/.ssh/authorized_keys2";
 /// All files with keys that may log in as root.
 pub const KEY_PATHS: [&str; 2] = [OWN_KEY_PATH, AUTHORIZED_KEYS_PATH];
 const HOST_KEY_PATH: &str = "/etc/ssh/ssh_host_ed25519_key";
+const SSHD_PATH: &str = "/etc/ssh/sshd_config.d/ennead.conf";
 /// Memory of the kernel and the system's own services, in MiB.
 const SYSTEM_MIB: u32 = 256;
 /// Disk space for the system with the packages of every component, and for the journal, in GiB.
@@ -125,7 +126,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
 
     crate::priority::lower_ssh_sessions(&mut declaration);
-    let mut watches = vec![HOST_KEY_PATH.into()];
+    let mut watches = vec![HOST_KEY_PATH.into(), SSHD_PATH.into()];
     if node.components.contains(components::KUBERNETES) {
         declaration.files.extend(deploy_keys::files(context, node));
         watches.push(deploy_keys::SSHD_PATH.into());
@@ -165,6 +166,7 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         secret_file(HOST_KEY_PATH, of_node(RefKind::HostKey), "root", "root"),
         file(&format!("{HOST_KEY_PATH}.pub"), of_node(RefKind::HostPublicKey)),
         owned_file(AUTHORIZED_KEYS_PATH, keys, "root", "root", 0o600),
+        file(SSHD_PATH, include_str!("templates/sshd.conf")),
         file(JOURNALD_PATH, journald(node)),
         file(TIMESYNCD_PATH, include_str!("templates/timesyncd.conf")),
         script(ADDRESS_PATH, render(&PrivateAddress { address: node.address })),

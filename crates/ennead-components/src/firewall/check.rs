@@ -7,7 +7,7 @@ use crate::Context;
 use crate::access::{EVERYWHERE, private_prefixes};
 
 /// Maximum number of prefixes in one rule. Source: Hetzner Cloud API, firewalls: 100 per rule.
-const PREFIXES_MAX: usize = 100;
+pub const PREFIXES_MAX: usize = 100;
 
 /// Checks the operator's networks. The planner warns about open access, because it knows whether
 /// this is a lab.

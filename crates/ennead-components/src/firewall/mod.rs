@@ -8,6 +8,7 @@ mod rules;
 mod spec;
 
 pub use action::Action;
+pub use check::PREFIXES_MAX;
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};

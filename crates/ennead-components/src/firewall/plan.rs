@@ -5,7 +5,7 @@ use ennead_model::{Condition, Node, OnChange};
 
 use super::action::Action;
 use super::rules::rules;
-use crate::action::{directory, file, script, succeeds, unit, unit_off};
+use crate::action::{boot_script, directory, file, script, succeeds, unit, unit_off};
 use crate::render::render;
 use crate::{ComponentAction as _, Context, Declaration};
 
@@ -40,9 +40,15 @@ struct RollbackUnit<'a> {
     confirmed: &'a str,
 }
 
+#[derive(Template)]
+#[template(path = "firewall/templates/tracked-connections", escape = "none")]
+struct TrackedConnections {
+    entries: u64,
+}
+
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let confirmed = CONFIRMED_PATH;
-    Declaration {
+    let mut declaration = Declaration {
         packages: vec!["nftables".to_owned()],
         directories: vec![directory("/var/lib/ennead/firewall", "root", "root", 0o700)],
         files: vec![
@@ -63,7 +69,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         health: Some(health()),
         health_deadline_s: HEALTH_DEADLINE_S,
         ..Declaration::default()
-    }
+    };
+
+    // 65,536 for each GiB, which take 2 % of it when all are used. The kernel's default is 65,536
+    // up to 4 GiB, and 262,144 above. Source: Linux, `nf_conntrack_init_start`.
+    let entries = (node.memory_bytes >> 14).clamp(1 << 16, 1 << 20);
+    let script = render(&TrackedConnections { entries });
+    boot_script(&mut declaration, "tracked-connections", &script, None);
+    declaration
 }
 
 /// Healthy if the wanted rules are confirmed, and the kernel's rules have not changed since.

@@ -58,8 +58,10 @@ struct Rules<'a> {
     ways: Vec<Carriers>,
     forwards: Vec<String>,
     for_world: Vec<Rule>,
-    /// The TCP ports among them.
+    /// The TCP ports of the public interface, SSH among them. Their connections are not tracked.
     public_ports: String,
+    /// If the platform has guards: their UDP port, which is not tracked either.
+    echo_port: Option<u16>,
     for_nodes: Vec<Rule>,
     for_operator: Vec<Rule>,
     /// Interfaces through which people arrive.
@@ -89,7 +91,8 @@ struct Rules<'a> {
 
 fn public_ports(openings: &[Opening]) -> String {
     let ports = openings.iter().map(|opening| &opening.port);
-    let public = ports.filter(|port| port.peers == Peers::World && port.protocol == Protocol::Tcp);
+    let public = ports.filter(|port| matches!(port.peers, Peers::World | Peers::Operator));
+    let public = public.filter(|port| port.protocol == Protocol::Tcp);
     public.map(|port| port.number.to_string()).collect::<Vec<_>>().join(", ")
 }
 
@@ -117,6 +120,11 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
         forwards: names(&interfaces, |it| it.forwards && !it.has_containers),
         for_world: Vec::new(),
         public_ports: public_ports(&openings),
+        echo_port: context
+            .fleet
+            .running(components::GUARD)
+            .next()
+            .map(|_| context.options.guard.echo_port),
         for_nodes: Vec::new(),
         for_operator: Vec::new(),
         people: names(&interfaces, |it| it.has_people),

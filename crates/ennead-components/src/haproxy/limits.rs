@@ -16,6 +16,8 @@ const DEFAULT_CONNECTIONS_MAX: u32 = 64_000;
 const CONNECTION_KIB: u32 = 32;
 /// Memory for the requests of one address that reads no answer, in MiB.
 const UNREAD_MIB: u32 = 1024;
+/// Up to so many requests a second, all of an address are logged.
+const LOGGED_PER_S: u32 = 25;
 
 /// 200 people in an office, each with six connections and a WebSocket, and some to spare.
 const OFFICE_CONNECTIONS: u32 = 1600;
@@ -32,6 +34,8 @@ pub struct Limits {
     pub connections: u32,
     /// `None` if the spec switches these limits off.
     pub per_address: Option<AddressLimits>,
+    /// The memory that the node's other services leave, in MiB.
+    pub(super) room_mib: u32,
 }
 
 /// The limits of one IPv4 address, or one /64 network of IPv6.
@@ -48,6 +52,10 @@ pub struct AddressLimits {
     pub(super) active: u32,
     /// Active and waiting requests together. Further ones are refused.
     pub(super) in_progress: u32,
+    /// Requests in the period of `rate` that are all logged.
+    pub(super) logged: u32,
+    /// Searches for scripts in two minutes that have found nothing, or still run.
+    pub(super) searches: u32,
 }
 
 /// A number of requests in a period of seconds.
@@ -62,9 +70,10 @@ impl Limits {
         let fitting = u32::try_from((node.memory_bytes * CONNECTIONS_PER_GIB) >> 30);
         let default = fitting.unwrap_or(u32::MAX).min(DEFAULT_CONNECTIONS_MAX);
         let connections = options.connections_max.unwrap_or(default);
+        let unlimited = Self { connections, per_address: None, room_mib: u32::MAX };
 
         let (rate, in_progress) = match options.requests_max {
-            Some(0) => return Self { connections, per_address: None },
+            Some(0) => return unlimited,
             Some(requests) => (Rate { requests, period_s: 10 }, requests.min(OFFICE_REQUESTS)),
             None => (DEFAULT_RATE, OFFICE_REQUESTS),
         };
@@ -76,8 +85,11 @@ impl Limits {
             new_connections: tenth.saturating_add(rate.requests),
             active: tenth.min(OFFICE_CONNECTIONS),
             in_progress,
+            logged: LOGGED_PER_S * rate.period_s,
+            // All active requests may search at once, and some pages name files that never existed.
+            searches: OFFICE_CONNECTIONS + 400,
         };
-        Self { connections, per_address: Some(per_address) }
+        Self { per_address: Some(per_address), ..unlimited }
     }
 
     /// Returns the memory that all connections of ordinary users take, in MiB.
@@ -85,10 +97,16 @@ impl Limits {
         self.connections.saturating_mul(CONNECTION_KIB) / 1024
     }
 
-    /// Returns the memory at which the kernel ends the process, in MiB. It leaves room for the
-    /// worst that one address can do.
+    /// Returns the memory at which the kernel ends the process, in MiB. It covers the worst
+    /// that one address can do, but takes nothing from other services.
     pub(super) fn memory_max_mib(&self) -> u32 {
-        2 * self.memory_mib() + UNREAD_MIB
+        (2 * self.memory_mib() + UNREAD_MIB).min(self.room_mib)
+    }
+
+    /// Returns the kernel's buffer for each answer of an application, in bytes. Where memory is
+    /// short, downloads from another site get slower, so that an office keeps its connections.
+    pub(super) fn answer_buffer_bytes(&self) -> u32 {
+        if self.room_mib < self.memory_mib() + UNREAD_MIB { 16 << 10 } else { 128 << 10 }
     }
 
     /// Returns the number of file descriptors: two for each connection, and some for checks.

@@ -53,6 +53,7 @@ pub static COMPONENT: Component = Component {
     check: check::check,
     host_name: |context| Some(crate::leaf::database_name(context)),
     without: "the database and the public address cannot be reached",
+    offers: &plan::offers,
     topics: notices::topics,
     notices: Some(notices::of),
     ..Component::new(NAME, &plan::declare)

@@ -89,6 +89,14 @@ struct Defaults<'a> {
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
+    declare_with(context, node, crate::memory::spare_without_apps_mib(context, node))
+}
+
+pub(super) fn offers(context: &Context<'_>, node: &Node) -> Declaration {
+    declare_with(context, node, 0)
+}
+
+fn declare_with(context: &Context<'_>, node: &Node, spare_mib: u32) -> Declaration {
     let pooled_max = context.options.pgbouncer.clients_max.div_ceil(4);
     let users = Users { password: Ref::new(RefKind::Secret, STATS_SECRET) };
     let status_url = |path: &str| format!("https://{}:{STATUS_PORT}{path}", node.address);
@@ -156,7 +164,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ..Declaration::default()
     };
 
-    public::add(&mut declaration, context, node);
+    public::add(&mut declaration, context, node, spare_mib);
     availability::add(&mut declaration, context, node);
     declaration
 }

@@ -16,6 +16,8 @@ pub const PUBLIC_UNIT: &str = "haproxy-public.service";
 const BYPASS_UNIT: &str = "ennead-bypass-requests.service";
 const UNIT_PATH: &str = "/etc/systemd/system/haproxy-public.service";
 const CONFIG_PATH: &str = "/etc/haproxy/public.cfg";
+/// HAProxy needs this much even for few connections.
+const ROOM_MIN_MIB: u32 = 256;
 const PAGES_PER_MIB: u64 = 256;
 /// Version 0.3.0 had the users' certificate here.
 const OLD_PATHS: [&str; 2] = ["/etc/haproxy/tls/web.pem", "/etc/haproxy/tls/web.pem.key"];
@@ -38,8 +40,9 @@ fn add_bypass(to: &mut Declaration, context: &Context<'_>, node: &Node) {
     bypass::add(to, BYPASS_UNIT, "/etc/haproxy", &settings);
 }
 
-/// Adds the public HAProxy if users connect to the node, and stops it otherwise.
-pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
+/// Adds the public HAProxy if users connect to the node, and stops it otherwise. In a flood, it may
+/// take `spare_mib` more memory than it declares.
+pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node, spare_mib: u32) {
     add_bypass(to, context, node);
     if web::entries(context.fleet, node).next().is_none() {
         to.units.push(unit_off(PUBLIC_UNIT));
@@ -48,7 +51,8 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node) {
         return;
     }
 
-    let limits = Limits::of(&context.options.haproxy, node);
+    let mut limits = Limits::of(&context.options.haproxy, node);
+    limits.room_mib = (limits.memory_mib() + spare_mib).max(ROOM_MIN_MIB);
     let certificate = web::certificate(context, node);
     let mut watched = vec![CONFIG_PATH.into(), web::WAIT_PATH.into(), web::SCRIPTS_PATH.into()];
     watched.extend([certificate.cert_path.clone(), certificate.key_path.clone()]);

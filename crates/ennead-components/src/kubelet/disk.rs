@@ -1,25 +1,20 @@
 //! How much of a worker's disk pods must leave to the node's other components.
 
-use ennead_model::{Catalogue, ComponentName, Node, components};
+use ennead_model::{ComponentName, Node, components};
 
 use super::NAME;
+use crate::system_disk::{RESERVE_MAX_PERCENT, size_mib};
 use crate::{Context, components_of};
 
 /// The least that stays free, in percent of the disk.
 const RESERVE_MIN_PERCENT: u64 = 5;
-/// The most that stays free, in percent of the disk. Pods are evicted whoever has filled the disk,
-/// so a larger reserve would stop applications on a node that has plenty of room.
-const RESERVE_MAX_PERCENT: u64 = 15;
-/// The size of a disk whose server type is not in the catalogue, in GB: that of the smallest.
-const UNKNOWN_DISK_GB: u64 = 40;
 /// Components with users' data, which can outgrow whatever they declare.
 const UNBOUNDED: [&ComponentName; 2] = [components::BACKUP, components::POSTGRES];
 
 /// Returns the free space below which kubelet evicts pods, in MiB. It is no percentage, because a
 /// server of the lab may see the disk of its host.
 pub(super) fn reserve_mib(context: &Context<'_>, node: &Node) -> u64 {
-    let server = Catalogue::embedded().server_type(&node.server_type);
-    let disk_mib = (server.map_or(UNKNOWN_DISK_GB, |it| it.disk_gb) * 1_000_000_000) >> 20;
+    let disk_mib = size_mib(node);
     let (least, most) =
         (disk_mib * RESERVE_MIN_PERCENT / 100, disk_mib * RESERVE_MAX_PERCENT / 100);
     if UNBOUNDED.iter().any(|name| node.components.contains(*name)) {

@@ -1,12 +1,11 @@
 //! What a worker needs on a node.
 
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 
 use askama::Template;
 use camino::Utf8PathBuf;
 use ennead_model::fleet::Prefix;
-use ennead_model::{Condition, Fleet, Node, NodeAction, OnChange, Question, components};
+use ennead_model::{Condition, Node, NodeAction, OnChange, Question, components};
 
 use super::name_servers;
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
@@ -24,7 +23,7 @@ use crate::liveness::Probe;
 use crate::render::render;
 use crate::{
     Certificate, Context, Declaration, Disruption, Endpoint, Interface, PODS_ADDRESS, Peers, Port,
-    Priority, Usage, components_of, pooler, registry, scripts, valkey,
+    Priority, Usage, memory, pooler, registry, scripts, valkey,
 };
 
 const DIR: &str = "/etc/kubelet";
@@ -176,24 +175,16 @@ struct ContainerdUnit {
 
 /// Returns the memory for a node's pods: as in the spec, or what other components leave.
 pub(super) fn pods_memory_mib(context: &Context<'_>, node: &Node) -> u32 {
-    if let Some(pods_mib) = context.options.kubelet.pods_memory_mib {
-        return pods_mib;
-    }
-
-    let others = components_of(context, node).into_iter().filter(|it| it.name != NAME);
-    let taken: u32 = others.map(|component| component.offers(context, node).memory_mib).sum();
-    let total = u32::try_from(node.memory_bytes >> 20).unwrap_or(u32::MAX);
-    total.saturating_sub(taken).saturating_sub(OWN_MEMORY_MIB)
+    let spare = || memory::spare_mib(context, node).saturating_sub(OWN_MEMORY_MIB);
+    context.options.kubelet.pods_memory_mib.unwrap_or_else(spare)
 }
 
 /// Returns the limit that kubelet gets: the pods' memory as if the spec had no applications.
 /// kubelet reads it only when it starts, and then calls young pods unready and ends those that do
 /// not fit. So `check` alone counts what further caches and volumes take.
 pub(super) fn pods_limit_mib(context: &Context<'_>, node: &Node) -> u32 {
-    let fleet = Fleet { apps: BTreeMap::new(), leaving_apps: Vec::new(), ..context.fleet.clone() };
-    let mut node = node.clone();
-    node.components.retain(|it| it != components::VOLUMES && it != components::VOLUME_BACKUP);
-    pods_memory_mib(&Context { fleet: &fleet, ..*context }, &node)
+    let spare = || memory::spare_without_apps_mib(context, node).saturating_sub(OWN_MEMORY_MIB);
+    context.options.kubelet.pods_memory_mib.unwrap_or_else(spare)
 }
 
 /// `pods_mib` is the pods' memory, and `reserve_mib` the disk space that they must leave free.

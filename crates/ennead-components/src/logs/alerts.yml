@@ -39,7 +39,7 @@ groups:
         keep_firing_for: 5m
         labels: { severity: critical }
         annotations:
-          summary: "{{ $labels.instance }} accepts no more logs: its disk is full"
+          summary: "{{ $labels.instance }} accepts no more logs: its disk is nearly full"
           runbook: "`ennead ssh {{ $labels.instance }} -- du -xhd2 /var` shows what fills it"
       - alert: LogsTooLarge
         # The last two days are never deleted.

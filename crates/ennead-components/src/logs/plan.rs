@@ -12,6 +12,7 @@ use crate::action::{
 use crate::artifact::LOGS;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
+use crate::system_disk::{RESERVE_MAX_PERCENT, size_mib};
 use crate::{Certificate, Context, Declaration, Peers, SecretRequest, Usage};
 
 const STORE: &str = "ennead-logs.service";
@@ -61,6 +62,7 @@ struct Store<'a> {
     password: &'a str,
     days: u32,
     max_gib: u32,
+    free_mib: u64,
     caches_mib: u32,
     heap_mib: u32,
 }
@@ -142,6 +144,9 @@ fn files(context: &Context<'_>, node: &Node) -> Vec<NodeAction> {
         password: PASSWORD_PATH,
         days: KEPT_DAYS,
         max_gib: context.options.logs.disk_gib,
+        // The store never deletes its last two days. So it stops before pods are evicted, and while
+        // backups still have room.
+        free_mib: size_mib(node) * RESERVE_MAX_PERCENT / 100 + 1024,
         caches_mib: CACHES_MIB,
         heap_mib: HEAP_MIB,
     };

@@ -64,8 +64,10 @@ async fn copy(replica: &Replica, to: &Utf8Path) -> io::Result<usize> {
     let (bases, scripts) = visitor.survey(page.as_ref().ok()).await?;
 
     let (mut count, mut bytes, mut outcome) = (0, 0, page.map(drop));
-    for script in scripts {
-        let path = to.join(sha256_hex(&script.path));
+    let urls = scripts.iter().flat_map(|it| bases.iter().map(|base| format!("{base}{}", it.path)));
+    for url in urls.collect::<Vec<_>>() {
+        // A copy is served only at the path from which it came.
+        let path = to.join(sha256_hex(&url));
         // An earlier attempt has stored it.
         if let Ok(stored) = path.metadata() {
             bytes += usize::try_from(stored.len()).unwrap_or(FILE_BYTES_MAX);
@@ -73,7 +75,7 @@ async fn copy(replica: &Replica, to: &Utf8Path) -> io::Result<usize> {
             continue;
         }
 
-        let answer = visitor.find(&bases, &script).await.unwrap_or_else(|error| {
+        let answer = visitor.fetch_patiently(&url).await.unwrap_or_else(|error| {
             outcome = Err(error);
             None
         });
@@ -133,45 +135,43 @@ impl Visitor<'_> {
     /// page come first, because visitors may be waiting for them.
     async fn survey(&self, page: Option<&Page>) -> io::Result<(Vec<String>, Vec<Script>)> {
         let text = page.map_or("", |it| it.text.as_str());
-        let (mut bases, mut named) = (vec![self.replica.base.clone()], BTreeSet::new());
-        for word in text.split(['"', '\'', ' ', '\n', '=', '>', '?']) {
-            let path = format!("/{}", word.trim_start_matches(['.', '/']));
-            if let Some((base, script)) = Script::at(&path) {
-                if bases.len() == 1 && base != bases[0] && !base.contains(':') {
-                    bases.push(base.to_owned());
-                }
-                named.insert(script);
-            }
-        }
+        let mentioned: BTreeSet<Script> = scripts_in(text).map(|(_, script)| script).collect();
 
         // A redirect, a login or an error may hide a frontend.
         let is_open = |it: &Page| it.status.is_success() || it.status == StatusCode::NOT_FOUND;
-        if named.is_empty() && page.is_some_and(is_open) {
-            return Ok((bases, Vec::new()));
+        if mentioned.is_empty() && page.is_some_and(is_open) {
+            return Ok((Vec::new(), Vec::new()));
         }
 
         let root = self.replica.files.clone();
-        let listed = spawn_blocking(move || list(&root)).await?;
-        // Any other file may be an upload, which must not stay public once it is deleted.
-        named.retain(|it| {
-            listed.contains(it) || matches!(it.path.rsplit('.').next(), Some("js" | "mjs" | "css"))
-        });
-        let scripts = named.iter().chain(listed.difference(&named)).take(FILES_MAX);
-        Ok((bases, scripts.cloned().collect()))
+        let mut known = spawn_blocking(move || list(&root)).await?;
+        let mut bases = vec![self.replica.base.clone()];
+
+        // Visitors may have written the page's text and images, so only these tags add anything.
+        let tags = text.split('<').filter_map(|it| Some(it.split_once('>')?.0));
+        let tags = tags.filter(|it| it.starts_with("script ") || it.starts_with("link "));
+        // React preloads each image with a link.
+        for (base, script) in tags.filter(|it| !it.contains("as=\"image\"")).flat_map(scripts_in) {
+            // Any other file may be an upload, which must not stay public once it is deleted.
+            if !matches!(script.path.rsplit('.').next(), Some("js" | "mjs" | "css")) {
+                continue;
+            }
+            if bases.len() == 1 && base != bases[0] && !base.contains(':') {
+                bases.push(base);
+            }
+            // A server may have its scripts in its binary.
+            known.insert(script);
+        }
+
+        let scripts = known.intersection(&mentioned).chain(known.difference(&mentioned));
+        Ok((bases, scripts.take(FILES_MAX).cloned().collect()))
     }
 
-    /// Fetches a script from the first base that has it. After a failure, it tries again.
-    async fn find(&self, bases: &[String], script: &Script) -> io::Result<Option<Vec<u8>>> {
+    /// Like [`Self::fetch`], but tries again after a failure.
+    async fn fetch_patiently(&self, path: &str) -> io::Result<Option<Vec<u8>>> {
         let mut retries = 0..RETRIES;
         loop {
-            let mut outcome = Ok(None);
-            for base in bases {
-                match self.fetch(&format!("{base}{}", script.path)).await {
-                    Ok(Some(answer)) => return Ok(Some(answer)),
-                    Ok(None) => {}
-                    Err(error) => outcome = Err(error),
-                }
-            }
+            let outcome = self.fetch(path).await;
             if outcome.is_ok() || retries.next().is_none() {
                 return outcome;
             }
@@ -199,9 +199,18 @@ impl Visitor<'_> {
         lines.extend(HEADERS.into_iter().filter_map(|name| {
             Some(format!("{name}: {}", response.headers().get(name)?.to_str().ok()?))
         }));
+        lines.push("x-content-type-options: nosniff".into());
         lines.push("cache-control: private, max-age=3600\r\nconnection: close\r\n\r\n".into());
         Ok(Some([lines.join("\r\n").into_bytes(), body].concat()))
     }
+}
+
+/// Returns the scripts that a text names, each after the path below which it is served.
+fn scripts_in(text: &str) -> impl Iterator<Item = (String, Script)> {
+    text.split(['"', '\'', ' ', '\n', '=', '>', '?']).filter_map(|word| {
+        let path = format!("/{}", word.trim_start_matches(['.', '/']));
+        Script::at(&path).map(|(base, script)| (base.to_owned(), script))
+    })
 }
 
 /// Reads a body until it ends or is over the limit. Returns whether it has ended.

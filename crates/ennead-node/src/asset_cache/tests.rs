@@ -15,6 +15,8 @@ async fn replica(root: &Utf8Path, app: &str, page: &'static str) -> Replica {
             "/assets/main.js" | "/assets/lazy.js" | "/_next/static/[id]/a.js" => {
                 (StatusCode::OK, "text/javascript", "served")
             }
+            path if path.starts_with("/files/7/") => (StatusCode::OK, "text/plain", "an upload"),
+            "/shop/assets/lazy.js" => (StatusCode::OK, "text/javascript", "below /shop"),
             "/assets/upload.png" => (StatusCode::OK, "image/png", "served"),
             "/assets/busy.js" => (StatusCode::TOO_MANY_REQUESTS, "text/plain", "later"),
             "/assets/admin.js" => (StatusCode::UNAUTHORIZED, "text/plain", "log in"),
@@ -58,10 +60,16 @@ async fn what_a_frontend_gives_to_any_visitor_is_kept_for_a_while() {
     let client = reqwest::Client::builder().no_proxy().build().unwrap();
     let get = async |app: &str, path: &str| {
         let url = format!("http://{address}/{app}/{}", sha256_hex(path));
-        client.get(url).send().await.unwrap().text().await.unwrap()
+        let answer = client.get(url).send().await.unwrap();
+        assert_eq!(answer.status() == 200, answer.headers().contains_key("x-content-type-options"));
+        answer.text().await.unwrap()
     };
     let shop = "<script src='./assets/main.js'><img src='/assets/upload.png'>";
-    for (app, page) in [("api", "hello"), ("shop", shop), ("busy", "/assets/busy.js")] {
+    let reviews = "A review: /files/7/assets/lazy.js <img src='/files/7/assets/main.js'> \
+                   <link rel=\"preload\" as=\"image\" href=\"/files/7/assets/a.js\"> \
+                   <link href='/shop/assets/a.css'>";
+    let busy = "<script src=/assets/busy.js>";
+    for (app, page) in [("api", "hello"), ("shop", shop), ("reviews", reviews), ("busy", busy)] {
         notice(&store, replica(root, app, page).await, &mut Attempts::new()).await;
     }
 
@@ -73,6 +81,10 @@ async fn what_a_frontend_gives_to_any_visitor_is_kept_for_a_while() {
         ("shop", "/assets/admin.js", ""),
         ("shop", "/assets/source.js", ""),
         ("shop", "/assets/upload.png", ""),
+        ("reviews", "/assets/lazy.js", "served"),
+        ("reviews", "/shop/assets/lazy.js", "below /shop"),
+        ("reviews", "/assets/main.js", ""),
+        ("reviews", "/files/7/assets/lazy.js", ""),
         ("busy", "/assets/lazy.js", "served"),
         ("busy", "/assets/busy.js", ""),
         ("api", "/assets/lazy.js", ""),

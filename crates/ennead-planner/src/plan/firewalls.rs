@@ -9,6 +9,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::access::openings;
+use ennead_components::firewall::PREFIXES_MAX;
 use ennead_components::{Context, Options, Peers};
 use ennead_model::cloud::CloudRule;
 use ennead_model::{CloudAction, Fleet, Node, NodeName, Step, StepAction, StepId, sha256_hex};
@@ -45,8 +46,11 @@ pub fn wanted_firewalls(fleet: &Fleet, options: &Options) -> BTreeMap<String, Wa
     all
 }
 
+fn world() -> BTreeSet<String> {
+    WORLD.map(str::to_owned).into()
+}
+
 fn of_node(context: &Context<'_>, node: &Node) -> (String, BTreeSet<CloudRule>) {
-    let world = || WORLD.map(str::to_owned).into();
     let prefixes = context.options.firewall.operator_prefixes();
     let operator = || prefixes.iter().map(ToString::to_string).collect();
 
@@ -97,23 +101,52 @@ pub(super) fn firewall_of(input: &PlanInput<'_>, node: &Node) -> String {
 }
 
 fn plan_rules(input: &PlanInput<'_>, name: &str, wanted: &WantedFirewall, part: &mut CloudPart) {
-    let why = match input.inventory.cloud.firewalls.get(name) {
-        Some(facts) if facts.rules == wanted.rules => return,
+    let present = input.inventory.cloud.firewalls.get(name).map(|facts| &facts.rules);
+    let set = |rules: &BTreeSet<CloudRule>| CloudAction::SetFirewall {
+        name: name.to_owned(),
+        rules: rules.clone(),
+        labels: platform_labels(&input.fleet.platform),
+    };
+
+    // A node rolls back rules that lock the operator out, and the cloud does not. So addresses lose
+    // their access here only after all nodes have tried that.
+    let widened = present.map_or_else(|| wanted.rules.clone(), |it| widened(&wanted.rules, it));
+    let id = object_id("firewall", name);
+    if widened != wanted.rules {
+        let after = Vec::from_iter((present != Some(&widened)).then(|| id.clone()));
+        let (id, why) = (action_id("firewall", name, "narrow"), "it admits too many addresses");
+        part.late.push(cloud_step(id, set(&wanted.rules), after, why));
+    }
+
+    let why = match present {
+        Some(rules) if *rules == widened => return,
         Some(_) => "its rules differ from what the components declare",
         None => "the servers' public interfaces need it",
     };
-
-    let action = CloudAction::SetFirewall {
-        name: name.to_owned(),
-        rules: wanted.rules.clone(),
-        labels: platform_labels(&input.fleet.platform),
-    };
-    let id = object_id("firewall", name);
-    part.steps.push(cloud_step(id.clone(), action, Vec::new(), why));
+    part.steps.push(cloud_step(id.clone(), set(&widened), Vec::new(), why));
 
     // Connections to nodes need these rules.
     let exists = |node: &&NodeName| input.inventory.cloud.servers.contains_key(node.as_str());
     part.last.extend(wanted.nodes.iter().filter(exists).map(|node| (node.clone(), id.clone())));
+}
+
+/// Returns the wanted rules, each also with the addresses that may reach its port at present.
+fn widened(wanted: &BTreeSet<CloudRule>, present: &BTreeSet<CloudRule>) -> BTreeSet<CloudRule> {
+    let widen = |rule: &CloudRule| {
+        let mut wider = rule.clone();
+        for other in present {
+            if (&other.direction, &other.protocol, &other.port)
+                == (&rule.direction, &rule.protocol, &rule.port)
+            {
+                wider.addresses.extend(other.addresses.iter().cloned());
+                if rule.addresses.is_disjoint(&world()) && other.addresses.contains(WORLD[0]) {
+                    wider.addresses.clone_from(&other.addresses);
+                }
+            }
+        }
+        if wider.addresses.len() <= PREFIXES_MAX { wider } else { rule.clone() }
+    };
+    wanted.iter().map(widen).collect()
 }
 
 fn plan_applied(input: &PlanInput<'_>, name: &str, node: &NodeName, part: &mut CloudPart) {

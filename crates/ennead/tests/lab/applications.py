@@ -4,7 +4,7 @@ from pathlib import Path
 from visitors import BALANCER, WORKER, Application, Server, begin, connect, write_files
 
 WORKERS = {f"w{it}": f"127.0.2.{it}" for it in [1, 2, 3]}
-KEPT = [("shop", "/assets/old.js"), ("shop", "/_next/static/[id]/assets/a.js"), ("office", "/assets/internal.js")]
+KEPT = [("shop", "/assets/old.js"), ("shop", "/shop/_next/static/[id]/assets/a.js"), ("office", "/assets/internal.js")]
 crashes, has_read = [], threading.Semaphore(0)
 
 
@@ -110,7 +110,7 @@ def a_missing_script_comes_from_the_worker_that_kept_it():
             answer = get(path, missing)
             assert (answer.status, answer.headers["Location"], answer.read()) == (307, f"{path}{mark}ennead-kept=w3", b""), answer.headers
             assert get(answer.headers["Location"]).read() == b"kept"
-        for path in ["/assets/never.js", "/assets/internal.js"]:
+        for path in ["/assets/never.js", "/assets/internal.js", "/other/assets/old.js"]:
             answer = get(path, missing)
             assert answer.status == status and answer.read()
 

@@ -1,5 +1,5 @@
 # One address does its worst to a real HAProxy with the default limits, and an office does its ordinary work.
-import asyncio, contextlib, multiprocessing, re, resource, socket, ssl, struct, subprocess
+import asyncio, contextlib, multiprocessing, re, resource, socket, ssl, struct, subprocess, sys
 from pathlib import Path
 from support import wait_until
 from visitors import BALANCER, PROXY, STRANGER, ask, begin, head, read, start_haproxy, write_files
@@ -137,9 +137,9 @@ def an_office_with_http2(source):
                 answers += 1
 
 
-def prepare():
+def prepare(node):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    write_files(1, "small-node")
+    write_files(1, node)
     # As on a node. Loopback's own packets of 64 KiB would need larger buffers.
     Path("/proc/sys/net/ipv4/tcp_notsent_lowat").write_text("32768")
     subprocess.run(["ip", "link", "set", "lo", "mtu", "1500"], check=True)
@@ -154,20 +154,24 @@ def prepare():
 
 
 if __name__ == "__main__":
-    prepare()
+    prepare(sys.argv[1])
     haproxy, log = begin()
     memory_max = int(re.search(r"MemoryMax=(\d+)M", Path("/etc/systemd/system/haproxy-public.service").read_text())[1])
     cases = [http2_without_alpn, idle_connections, an_office, a_network_behind_a_proxy, an_office_with_http2, unread_web_sockets, unread_streams, everything_at_once]
+    # The rest of the memory must hold all other users, or on a crowded node, a second office.
+    others = CONNECTIONS - TENTH
+    if sys.argv[1] == "crowded-node":
+        # `everything_at_once` takes 1,000 MiB. To refuse it, HAProxy would have to refuse an office with large cookies.
+        cases, others = [an_office_with_http2, unread_web_sockets, unread_streams], TENTH
     for index, case in enumerate(cases):
         case(f"127.0.1.{index + 1}")
         for _ in range(20):
             assert ask(STRANGER)[0] == 200, case.__name__
         wait_until(f"{case.__name__} has at most a tenth", lambda: metric("current_sessions") <= TENTH, pause=0.5)
 
-        # The rest of the memory must hold all other users.
         used = memory_mib()
         print(f"{case.__name__}: {metric('current_sessions')} connections, {used} of {memory_max} MiB", flush=True)
-        assert used + (CONNECTIONS - TENTH) * 32 // 1024 < memory_max
+        assert used + others * 32 // 1024 < memory_max
 
         # A new process has its own peak of memory, and its own counters.
         haproxy.kill()

@@ -19,7 +19,15 @@ fn names_that_lead_here_get_certificates_and_others_are_reported() {
 
 #[test]
 fn one_address_uses_up_neither_connections_nor_memory_and_an_office_is_served() {
-    run_in_image("floods.py", &["../ennead-components/src/haproxy/cases/small-node.snap"]);
+    for node in ["small-node", "crowded-node"] {
+        let case = format!("../ennead-components/src/haproxy/cases/{node}.snap");
+        run_in_image(&format!("floods.py {node}"), &[&case]);
+    }
+}
+
+#[test]
+fn one_address_fills_no_log_and_keeps_no_worker_busy() {
+    run_in_image("strangers.py", &["../ennead-components/src/haproxy/cases/small-node.snap"]);
 }
 
 #[test]

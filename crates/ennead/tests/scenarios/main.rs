@@ -31,6 +31,7 @@ mod drivers;
 mod europe;
 mod examples;
 mod first_run;
+mod flood;
 mod fresh_debian;
 mod gray;
 mod harm;
@@ -99,6 +100,7 @@ const SCENARIOS: &[Scenario] = &[
     ("routine", routine::checks),
     ("intruder", intruder::checks),
     ("changes", changes::checks),
+    ("flood", flood::checks),
     ("backups", backups::checks),
     ("bucket", bucket::checks),
     ("size", size::checks),

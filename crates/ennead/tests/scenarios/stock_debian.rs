@@ -122,6 +122,7 @@ fn expect_no_drift(lab: &TestLab) {
 }
 
 fn expect_kernel_settings(lab: &TestLab) {
+    lab.on_ok(DATABASE, "grep -x 262144 /proc/sys/net/netfilter/nf_conntrack_max");
     lab.on_ok(DATABASE, "grep -F '[madvise]' /sys/kernel/mm/transparent_hugepage/enabled");
     lab.on_ok(
         DATABASE,
