@@ -17,6 +17,13 @@ pub struct Drill {
 /// Patroni's lease (20 s), and the additional time if etcd's leader fails too.
 const LEASE_S: u32 = 28;
 
+/// Every promise of the spec. Its limits are computed for each case.
+pub const ALL: Drill = Drill {
+    name: "all",
+    proves: "the platform survives what its spec promises, within the computed times, without losing an acknowledged write, and its backups can be restored",
+    rto_limit_s: 0,
+};
+
 const POWER_LOSS: Drill = Drill {
     name: "power-loss",
     proves: "a server may lose power at any time: writes resume automatically, no acknowledged write is lost, and the server rejoins when power is back",
@@ -136,6 +143,7 @@ pub const SOAK: Drill = Drill {
 
 pub fn list() -> &'static [Drill] {
     &[
+        ALL,
         POWER_LOSS,
         SITE_LOSS,
         PROCESS_KILL,

@@ -5,7 +5,7 @@ use std::fmt;
 use ennead_model::{NodeName, SiteName};
 use serde::Serialize;
 
-/// The server to switch off.
+/// A server to switch off.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     /// The node that is primary when the run begins.
@@ -34,11 +34,8 @@ impl fmt::Display for Process {
 /// What to break.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fault {
-    /// One server loses power.
-    PowerLoss {
-        /// Which server.
-        target: Target,
-    },
+    /// Servers lose power at the same time.
+    PowerLoss { targets: Vec<Target> },
     /// All servers of a site lose power at the same time.
     SiteLoss {
         /// Which site; `None` for the primary's.
@@ -54,8 +51,8 @@ pub enum Fault {
     Switchover,
     /// The network between two sides of the platform fails.
     Partition {
-        /// The two sides; `None` for the primary's site and all others.
-        sites: Option<(SiteName, SiteName)>,
+        /// A site, by default the primary's, and the one beyond the cut, by default all others.
+        sites: Option<(SiteName, Option<SiteName>)>,
     },
 }
 
@@ -78,7 +75,6 @@ impl Fault {
         match self {
             Self::Freeze => Some("Hetzner cannot freeze a server"),
             Self::DeadHost => Some("Hetzner cannot make a host fail on request"),
-            Self::Partition { .. } => Some("Hetzner cannot cut the network between its locations"),
             _ => None,
         }
     }

@@ -11,7 +11,11 @@ use ennead_platform::session::{Session, nothing_yet};
 use ennead_platform::status::status_of;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
+use ennead_terminal::ui;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio_util::sync::CancellationToken;
 
+use crate::steady::problems;
 use crate::waiting::observe_until;
 use crate::{Drill, Platform as _};
 
@@ -41,6 +45,22 @@ pub(crate) fn stopped() -> CommandError {
     CommandError::new(Exit::DrillFailed, "the drill was stopped")
 }
 
+/// Returns a token that Ctrl-C, a closed terminal and `kill` cancel. The process says `first`, and
+/// keeps running after these signals, so that it can undo what it has done.
+pub fn cancelled_by_any_signal(first: &'static str) -> Result<CancellationToken, CommandError> {
+    let token = CancellationToken::new();
+    for kind in [SignalKind::interrupt(), SignalKind::hangup(), SignalKind::terminate()] {
+        let (mut signals, token) = (signal(kind).or_exit(Exit::Internal)?, token.clone());
+        tokio::spawn(async move {
+            while signals.recv().await.is_some() {
+                ui::say(format!("Stopping; {first}."));
+                token.cancel();
+            }
+        });
+    }
+    Ok(token)
+}
+
 /// Fails if the platform does not allow drills.
 pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> {
     if session.spec().drills {
@@ -65,7 +85,9 @@ pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
             return Err(format!("short of replicas: {apps}"));
         }
         if !status.healthy {
-            return Err("not everything is healthy".to_owned());
+            let nodes = session.spec().fleet.nodes.values();
+            let first = nodes.flat_map(|node| problems(node, inventory)).next();
+            return Err(first.unwrap_or_else(|| "not everything is healthy".to_owned()));
         }
 
         // An old primary that has just come back also reports that it is healthy.

@@ -23,6 +23,7 @@ mod frame;
 pub mod history;
 pub mod mark;
 pub mod operator;
+mod partition;
 pub mod plan;
 pub mod platform;
 pub mod platform_info;
@@ -40,12 +41,13 @@ pub mod waiting;
 pub mod watch;
 
 pub use catalogue::{
-    APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, GRAY_FAILURE,
+    ALL, APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, GRAY_FAILURE,
     LB_LOSS, LOAD, SITE_ENTRY_LOSS, SOAK, UPDATE_UNDER_LOAD, list,
 };
 pub use checker::{Measured, check_history};
 pub use error::DrillError;
 pub use fault::{Fault, LabFault, Process, Target};
+pub use frame::cancelled_by_any_signal;
 pub use history::History;
 pub use mark::{Mark, MarkKind};
 pub use platform::{Pipe, Platform, PlatformError};

@@ -20,6 +20,8 @@ pub enum Break {
     CutPower(Vec<NodeName>),
     /// A process is killed. There is nothing to repair.
     Kill { node: NodeName, process: Process },
+    /// The nodes of each side drop all packets of the other side. The repair removes those rules.
+    Separate([Vec<NodeName>; 2]),
     /// The lab injects a fault. The repair ends it. After a freeze or a dead host, the repair also
     /// switches the servers on, because a guard may have switched them off.
     Order(LabFault),
@@ -67,14 +69,7 @@ impl Fault {
     pub fn plan(&self, steady: &Steady, fleet: &Fleet) -> Result<Plan, DrillError> {
         let primary = || steady.primary.clone();
         match self {
-            Self::PowerLoss { target } => {
-                let target = match target {
-                    Target::Primary => primary(),
-                    Target::Node(node) if fleet.nodes.contains_key(node) => node.clone(),
-                    Target::Node(node) => return Err(DrillError::NoNode { node: node.clone() }),
-                };
-                one(fleet, steady, &target, Break::CutPower(vec![target.clone()]))
-            }
+            Self::PowerLoss { targets } => power_loss(fleet, steady, targets),
             Self::SiteLoss { site } => {
                 let home = fleet.nodes.get(&steady.primary).map(|node| &node.site);
                 match site.as_ref().or(home) {
@@ -114,6 +109,21 @@ impl Fault {
     }
 }
 
+impl Plan {
+    /// Makes it the worst case: if the fault hits a replica, the primary moves there first.
+    ///
+    /// # Errors
+    /// [`DrillError::NoReplica`], until that replica is synchronous.
+    pub fn hitting_the_primary(self, steady: &Steady, fleet: &Fleet) -> Result<Self, DrillError> {
+        let is_hit = |node: &Node| self.touched.contains(&node.name);
+        if self.touched.contains(&steady.primary) || !fleet.running(POSTGRES).any(is_hit) {
+            return Ok(self);
+        }
+        let to = successor(fleet, steady, is_hit)?;
+        Ok(Self { first: Some(Move { from: steady.primary.clone(), to }), ..self })
+    }
+}
+
 /// Plans a fault that affects one node.
 fn one(fleet: &Fleet, steady: &Steady, node: &NodeName, breaks: Break) -> Result<Plan, DrillError> {
     let touched = vec![node.clone()];
@@ -124,6 +134,35 @@ fn one(fleet: &Fleet, steady: &Steady, node: &NodeName, breaks: Break) -> Result
         takeover: *node == steady.primary,
         probe: probe_for(fleet, &touched, node.as_str())?,
         beyond: None,
+        touched,
+    })
+}
+
+fn power_loss(fleet: &Fleet, steady: &Steady, targets: &[Target]) -> Result<Plan, DrillError> {
+    let mut touched = Vec::new();
+    for target in targets {
+        let node = match target {
+            Target::Primary => &steady.primary,
+            Target::Node(node) if fleet.nodes.contains_key(node) => node,
+            Target::Node(node) => return Err(DrillError::NoNode { node: node.clone() }),
+        };
+        if !touched.contains(node) {
+            touched.push(node.clone());
+        }
+    }
+
+    let what = joined(&touched);
+    if touched.len() > 1 {
+        survives(fleet, &touched, &format!("the group {what}"))?;
+    }
+    touched.sort_by_key(|node| *node != steady.primary);
+    Ok(Plan {
+        first: None,
+        breaks: Break::CutPower(touched.clone()),
+        takeover: touched.contains(&steady.primary),
+        probe: probe_for(fleet, &touched, &what)?,
+        beyond: None,
+        what,
         touched,
     })
 }
@@ -161,26 +200,17 @@ fn site_loss(fleet: &Fleet, steady: &Steady, site: &SiteName) -> Result<Plan, Dr
 fn partition(
     fleet: &Fleet,
     steady: &Steady,
-    sites: Option<&(SiteName, SiteName)>,
+    sites: Option<&(SiteName, Option<SiteName>)>,
 ) -> Result<Plan, DrillError> {
-    if let Some((from, to)) = sites {
-        for site in [from, to] {
-            if !fleet.sites.contains_key(site) {
-                return Err(DrillError::NoSite { site: site.clone() });
-            }
-        }
+    let home = fleet.nodes.get(&steady.primary).map(|node| &node.site);
+    let (one, other) = (sites.map(|it| &it.0).or(home), sites.and_then(|it| it.1.as_ref()));
+    if let Some(site) = [one, other].into_iter().flatten().find(|it| !fleet.sites.contains_key(*it))
+    {
+        return Err(DrillError::NoSite { site: site.clone() });
     }
 
-    let home = fleet.nodes.get(&steady.primary).map(|node| node.site.clone());
-    let (from, to) = match sites {
-        Some((from, to)) => {
-            (names(fleet, |node| node.site == *from), names(fleet, |node| node.site == *to))
-        }
-        None => (
-            names(fleet, |node| Some(&node.site) == home.as_ref()),
-            names(fleet, |node| Some(&node.site) != home.as_ref()),
-        ),
-    };
+    let from = names(fleet, |node| Some(&node.site) == one);
+    let to = names(fleet, |node| other.map_or(Some(&node.site) != one, |it| node.site == *it));
     if from.is_empty() || to.is_empty() || from.iter().any(|node| to.contains(node)) {
         return Err(DrillError::OneSide);
     }
@@ -192,10 +222,9 @@ fn partition(
 
     let mut touched = minority.clone();
     touched.sort_by_key(|node| *node != steady.primary);
-    let texts = |nodes: &[NodeName]| nodes.iter().map(ToString::to_string).collect();
     Ok(Plan {
         first: None,
-        breaks: Break::Order(LabFault::Partition { from: texts(&minority), to: texts(&majority) }),
+        breaks: Break::Separate([minority.clone(), majority.clone()]),
         what: format!("{} from {}", joined(&minority), joined(&majority)),
         takeover: minority.contains(&steady.primary),
         probe: probe_for(fleet, &touched, &joined(&minority))?,

@@ -91,6 +91,20 @@ pub trait Platform: Send + Sync {
     /// guards fence nodes, and the limit on that count must not stop the guards in the next run.
     async fn reset_fence_count(&self, node: &NodeName) -> Result<(), PlatformError>;
 
+    /// Makes the nodes of each side drop all packets of the other side, except those for SSH. The
+    /// rules expire after `at_most`, in case ennead cannot remove them.
+    ///
+    /// # Errors
+    /// [`PlatformError`]; some nodes may then have the rules.
+    async fn separate(
+        &self,
+        sides: &[Vec<NodeName>; 2],
+        at_most: Duration,
+    ) -> Result<(), PlatformError>;
+
+    /// Removes those rules from a node. Also succeeds if it has none.
+    async fn reconnect(&self, node: &NodeName) -> Result<(), PlatformError>;
+
     /// Returns whether the cloud is a lab, which can inject faults.
     fn is_lab(&self) -> bool;
 

@@ -1,6 +1,5 @@
 //! The inputs of a drill.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -10,6 +9,7 @@ use ennead_node::drill_client::{Endpoint, Login, ProbeConfig};
 
 use crate::catalogue::drill_of;
 use crate::fault::Fault;
+use crate::traffic::client::Client;
 
 /// The platform's data that a drill needs.
 #[derive(Debug, Clone)]
@@ -18,10 +18,6 @@ pub struct PlatformInfo {
     pub fleet: Fleet,
     /// Whether the spec allows drills. If not, every drill is refused.
     pub drills: bool,
-    /// SHA-256 of the spec in hex.
-    pub spec_sha256: String,
-    /// Software versions by name, for the evidence: at least `ennead`.
-    pub versions: BTreeMap<String, String>,
     /// The probe's database login.
     pub login: Login,
     /// The load balancers' port for writes.
@@ -30,8 +26,6 @@ pub struct PlatformInfo {
     pub read_port: u16,
     /// The name and the address of the pooler on each worker.
     pub pooler: (String, std::net::SocketAddr),
-    /// The command that repeats the drill, for the evidence.
-    pub repeat: String,
 }
 
 impl PlatformInfo {
@@ -112,6 +106,10 @@ pub struct DrillOptions {
     pub timing: Timing,
     /// Number of writes acknowledged so far.
     pub written: Arc<AtomicU64>,
+    /// Whether the primary first moves to a replica that the fault hits.
+    pub hits_primary: bool,
+    /// Visitors who must be served before the repair, and how long that may take.
+    pub visitors: Option<(Client, Duration)>,
 }
 
 impl DrillOptions {
@@ -124,6 +122,8 @@ impl DrillOptions {
             runs: 1,
             timing: Timing::default(),
             written: Arc::default(),
+            hits_primary: false,
+            visitors: None,
         }
     }
 }

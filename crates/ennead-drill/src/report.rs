@@ -1,4 +1,4 @@
-//! The stored report of a drill.
+//! What the runs of a drill of the database have measured.
 
 use std::collections::BTreeMap;
 
@@ -11,9 +11,6 @@ use crate::history::{Failure, History};
 use crate::mark::{Mark, MarkKind};
 use crate::statistics::Spread;
 use crate::verdict::Verdict;
-
-/// Version of report.json.
-pub const REPORT_FORMAT_VERSION: u32 = 1;
 
 /// One run of a drill.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -48,6 +45,8 @@ pub struct RunReport {
     pub timelines: Vec<(u64, u32)>,
     /// Failed attempts.
     pub failures: Vec<Failure>,
+    /// What the repair has left broken. These are among the verdict's reasons.
+    pub unrepaired: Vec<String>,
     /// Pass or fail.
     pub verdict: Verdict,
     /// The probe's complete data, which is stored beside the report.
@@ -79,23 +78,13 @@ impl RunReport {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DrillReport {
-    pub format_version: u32,
     pub drill: String,
-    /// What the drill proves.
-    pub proves: String,
     /// Whether the servers' access to the cloud's API was blocked.
     pub without_api: bool,
-    pub platform: String,
-    /// Number of nodes.
-    pub nodes: usize,
     /// When it began.
     pub started: Timestamp,
-    /// When it ended.
-    pub ended: Timestamp,
-    /// Longest allowed time without an acknowledged write, in milliseconds.
-    pub rto_limit_ms: u64,
     /// How many runs were requested.
     pub runs_asked: u32,
     /// The runs that were started.
@@ -109,12 +98,8 @@ pub struct DrillReport {
     /// Time until all affected nodes had rejoined, over all runs, in microseconds. See
     /// [`RunReport::rejoin_us`].
     pub rejoin_us: Option<Spread>,
-    /// Software versions by name.
+    /// The versions of the nodes' software, by name.
     pub versions: BTreeMap<String, String>,
-    /// SHA-256 of the spec in hex.
-    pub spec_sha256: String,
-    /// The command that repeats the drill.
-    pub repeat: String,
     /// Pass or fail over all runs.
     pub verdict: Verdict,
 }
@@ -140,12 +125,5 @@ impl DrillReport {
         }
         self.verdict = Verdict::of(reasons);
         self
-    }
-
-    /// Returns the most interesting run: the first failed one, otherwise the slowest.
-    pub fn notable_run(&self) -> Option<&RunReport> {
-        let failed = self.runs.iter().find(|run| !run.verdict.passed);
-        let rto = |run: &&RunReport| run.measured.as_ref().map(|measured| measured.rto_us);
-        failed.or_else(|| self.runs.iter().max_by_key(rto))
     }
 }

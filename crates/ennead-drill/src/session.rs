@@ -12,11 +12,12 @@ use ennead_model::inventory::Scope;
 use ennead_model::{Inventory, Known, NodeFacts, NodeName};
 use ennead_platform::session::Session;
 use ennead_terminal::error::chain;
+use futures::future::join_all;
 use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::io::BufReader;
 
-use crate::{LabFault, Pipe, Platform, PlatformError, Process};
+use crate::{LabFault, Pipe, Platform, PlatformError, Process, partition};
 
 /// HTTP status for a fault that is not active, or no longer active.
 const NOT_FOUND: u16 = 404;
@@ -132,6 +133,34 @@ impl Platform for Session {
         let command = Agent::ResetFenceCount.command();
         run_command(self, "reset the guards' count of fenced nodes", node, command).await?;
         Ok(())
+    }
+
+    async fn separate(
+        &self,
+        sides: &[Vec<NodeName>; 2],
+        at_most: Duration,
+    ) -> Result<(), PlatformError> {
+        let what = "separate the sites";
+        let failed = |why: String| PlatformError { what: what.to_owned(), why };
+        let servers = self.observe_cloud().await.map_err(|it| failed(it.message))?.cloud.servers;
+
+        let mut orders = Vec::new();
+        for (side, other) in [(&sides[0], &sides[1]), (&sides[1], &sides[0])] {
+            let mut addresses = Vec::new();
+            for node in self.spec().fleet.nodes.values().filter(|it| other.contains(&it.name)) {
+                addresses.push(node.address);
+                addresses.extend(servers.get(node.name.as_str()).and_then(|it| it.public_ip));
+            }
+            let load = partition::separate(&addresses, at_most);
+            orders.extend(side.iter().map(|node| run_command(self, what, node, load.clone())));
+        }
+        join_all(orders).await.into_iter().try_for_each(|it| it.map(drop))
+    }
+
+    async fn reconnect(&self, node: &NodeName) -> Result<(), PlatformError> {
+        run_command(self, &format!("reconnect {node}"), node, partition::reconnect())
+            .await
+            .map(drop)
     }
 
     fn is_lab(&self) -> bool {

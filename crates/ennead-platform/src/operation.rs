@@ -42,13 +42,23 @@ pub async fn execute(
     lock: ChangeLock,
     plan: &Plan,
 ) -> Result<(), CommandError> {
+    execute_until(session, command, lock, plan, &cancelled_by_ctrl_c()?).await
+}
+
+/// Like [`execute`], but `cancel` stops it instead of Ctrl-C.
+pub async fn execute_until(
+    session: &Session,
+    command: &str,
+    lock: ChangeLock,
+    plan: &Plan,
+    cancel: &CancellationToken,
+) -> Result<(), CommandError> {
     if plan.steps.is_empty() {
         return Ok(());
     }
 
     crate::partial_restore::refuse_disturbing(session, plan).await?;
-    let cancel = cancelled_by_ctrl_c()?;
-    let mut run = Run::begin(session, command, plan, &cancel).await?;
+    let mut run = Run::begin(session, command, plan, cancel).await?;
     let mut lock = Some(lock);
 
     let all = async {

@@ -35,6 +35,18 @@ impl Promise {
         Self::Partition,
         Self::Maintenance,
     ];
+
+    /// Returns what the platform has to survive, such as `the loss of any server`.
+    pub fn failure(&self) -> String {
+        match self {
+            Self::AnyOneServer => "the loss of any server".to_owned(),
+            Self::AnyTwoServers => "the loss of any two at once".to_owned(),
+            Self::AnySite => "the loss of any site".to_owned(),
+            Self::Site(site) => format!("the loss of site {site}"),
+            Self::Partition => "a partition into two sides".to_owned(),
+            Self::Maintenance => "maintenance of each server".to_owned(),
+        }
+    }
 }
 
 impl fmt::Display for Promise {

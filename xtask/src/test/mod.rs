@@ -174,6 +174,14 @@ fn print_status(all: &[Check], promises: &[&Check]) -> anyhow::Result<ExitCode> 
     let record = Record::read(all)?;
     println!("{}", status::summary(all, promises, &record, Timestamp::now()).join("\n"));
 
+    // A copy without Git's history has nothing to compare with.
+    let release = include_str!("../../../crates/ennead/tests/scenarios/previous-release").trim();
+    let mut show = std::process::Command::new("git");
+    if let Ok(shown) = show.args(["show", &format!("{release}:{}", record::PATH)]).output() {
+        let released = Record::parse(&String::from_utf8_lossy(&shown.stdout), [].into());
+        record.slower_than(&released).iter().for_each(|line| println!("{line}"));
+    }
+
     let is_proven = promises.iter().all(|check| record.state(check) == State::Passed);
     let has_failure = all.iter().any(|check| record.state(check) == State::Failed);
     Ok(if is_proven && !has_failure { ExitCode::SUCCESS } else { ExitCode::FAILURE })

@@ -20,6 +20,8 @@ pub(super) struct Outcome<'a> {
     pub(super) check: &'a Check,
     pub(super) verdict: Verdict,
     pub(super) seconds: Option<u64>,
+    /// The longest pause that its drills have measured, in seconds.
+    pub(super) pause_s: Option<f64>,
 }
 
 /// Returns the suite that runs checks of one platform, or a scenario that has none.
@@ -61,7 +63,7 @@ pub(super) fn run_as_one<'a>(check: &'a Check, suite: &Suite) -> (Tally, Outcome
     }
 
     let seconds = Some(begun.elapsed().as_secs());
-    let outcome = Outcome { check, verdict: tally.verdict(), seconds };
+    let outcome = Outcome { check, verdict: tally.verdict(), seconds, pause_s: None };
     (tally, outcome)
 }
 
@@ -87,11 +89,21 @@ fn outcomes<'a>(wanted: &[&'a Check], output: &str, tally: &Tally) -> Vec<Outcom
     for check in wanted {
         let Some((is_ok, remark)) = reported(output, &check.title) else {
             if tally.failed.is_empty() && reason_not_to_run(output).is_some() {
-                outcomes.push(Outcome { check, verdict: Verdict::Skipped, seconds: None });
+                outcomes.push(Outcome {
+                    check,
+                    verdict: Verdict::Skipped,
+                    seconds: None,
+                    pause_s: None,
+                });
                 continue;
             }
             // The program died or hung in this check.
-            outcomes.push(Outcome { check, verdict: Verdict::Failed, seconds: None });
+            outcomes.push(Outcome {
+                check,
+                verdict: Verdict::Failed,
+                seconds: None,
+                pause_s: None,
+            });
             return outcomes;
         };
 
@@ -104,7 +116,7 @@ fn outcomes<'a>(wanted: &[&'a Check], output: &str, tally: &Tally) -> Vec<Outcom
             // A check that it needs has failed.
             (false, None) => continue,
         };
-        outcomes.push(Outcome { check, verdict, seconds });
+        outcomes.push(Outcome { check, verdict, seconds, pause_s: pause_s(output, &check.title) });
     }
 
     // The lab was not removed cleanly, and any check may be the cause.
@@ -128,6 +140,16 @@ fn reported<'a>(output: &'a str, title: &str) -> Option<(bool, &'a str)> {
         }
     }
     None
+}
+
+/// Returns the longest pause that drills have printed during a check that has passed.
+fn pause_s(output: &str, title: &str) -> Option<f64> {
+    let (before, _) = output.split_once(&format!("\nok - {title} ("))?;
+    let own = before
+        .lines()
+        .rev()
+        .take_while(|it| !it.starts_with("ok - ") && !it.starts_with("not ok - "));
+    own.filter_map(|it| it.strip_prefix("longest pause: ")?.parse().ok()).reduce(f64::max)
 }
 
 /// Returns the path of the link to a platform that `--keep` has left running.

@@ -12,7 +12,7 @@ use super::sources::Sources;
 use super::tally::Verdict;
 
 pub(super) const PATH: &str = "crates/ennead/tests/scenarios/results.txt";
-const HEADER: &str = "# Written by ./test: verdict, time, seconds, hash of the code, check. \
+const HEADER: &str = "# Written by ./test: verdict, time, seconds/pause in a drill, hash of the code, check. \
                       `./test --status` explains it.\n";
 
 pub(super) struct Record {
@@ -27,6 +27,8 @@ pub(super) struct Row {
     pub(super) time: Timestamp,
     /// Unknown if the check did not run to its end.
     pub(super) seconds: Option<u64>,
+    /// The longest pause that its drills have measured, in seconds.
+    pause_s: Option<f64>,
     hash: String,
 }
 
@@ -67,10 +69,12 @@ impl Record {
 
     pub(super) fn write(&self) -> anyhow::Result<()> {
         let mut lines = vec![HEADER.to_owned()];
-        for (title, Row { verdict, time, seconds, hash }) in &self.rows {
+        for (title, Row { verdict, time, seconds, pause_s, hash }) in &self.rows {
             let time = time.strftime("%FT%RZ");
             let seconds = seconds.map_or("-".to_owned(), |it| it.to_string());
-            lines.push(format!("{:<7} {time} {seconds:>4} {hash} {title}\n", verdict.word()));
+            let pause = pause_s.map(|it| format!("/{it:.1}")).unwrap_or_default();
+            lines
+                .push(format!("{:<7} {time} {seconds:>4}{pause} {hash} {title}\n", verdict.word()));
         }
 
         // A full disk must not cut the record short.
@@ -96,7 +100,7 @@ impl Record {
     /// Adds the outcome of a run that began when `before` was read. Returns false, and adds
     /// nothing, for a pass of code that has changed since.
     pub(super) fn add(&mut self, before: &Self, outcome: &Outcome<'_>, time: Timestamp) -> bool {
-        let Outcome { check, verdict, seconds } = *outcome;
+        let Outcome { check, verdict, seconds, pause_s } = *outcome;
         let hash = self.hashes[check.scenario].clone();
         if verdict != Verdict::Failed && hash != before.hashes[check.scenario] {
             return false;
@@ -108,10 +112,21 @@ impl Record {
             // Of a whole suite, it only means that no test failed and some could not run.
             (State::Failed, Verdict::Skipped) if check.platform.is_some() => {}
             _ => {
-                self.rows.insert(check.title.clone(), Row { verdict, time, seconds, hash });
+                self.rows
+                    .insert(check.title.clone(), Row { verdict, time, seconds, pause_s, hash });
             }
         }
         true
+    }
+
+    /// Returns a line for each check whose drill pauses more than twice as long as in an earlier
+    /// record. Pauses of a few seconds vary by more than that.
+    pub(super) fn slower_than(&self, earlier: &Self) -> Vec<String> {
+        let compare = |(title, row): (&String, &Row)| {
+            let (now, then) = (row.pause_s?, earlier.rows.get(title)?.pause_s?);
+            (now > 2.0 * then + 3.0).then(|| format!("SLOWER: {title}: {now} s, was {then} s"))
+        };
+        self.rows.iter().filter_map(compare).collect()
     }
 
     /// Returns how many seconds these checks will probably take.
@@ -157,9 +172,11 @@ fn parse_row(line: &str) -> Option<(String, Row)> {
     let word = words.next()?;
     let verdict = Verdict::ALL.into_iter().find(|it| it.word() == word)?;
     let time = words.next()?.parse().ok()?;
-    let seconds = words.next()?.parse().ok();
+    let mut times = words.next()?.split('/');
+    let (seconds, pause_s) =
+        (times.next()?.parse().ok(), times.next().and_then(|it| it.parse().ok()));
     let hash = words.next()?.to_owned();
-    Some((words.collect::<Vec<_>>().join(" "), Row { verdict, time, seconds, hash }))
+    Some((words.collect::<Vec<_>>().join(" "), Row { verdict, time, seconds, pause_s, hash }))
 }
 
 #[cfg(test)]
@@ -202,6 +219,20 @@ skipped 2026-01-08T00:00Z    - now  b: shy";
     }
 
     #[test]
+    fn a_drill_that_pauses_much_longer_than_at_the_release_is_named() {
+        let record = |[one, two]: [&str; 2]| {
+            let row = |pause, title| format!("passed 2026-01-09T00:00Z 60{pause} now {title}\n");
+            Record::parse(&(row(one, "a: one") + &row(two, "a: two")), BTreeMap::new())
+        };
+        let now = record(["/31.5", "/4.0"]);
+        assert_eq!(
+            now.slower_than(&record(["/3.1", "/1.5"])),
+            ["SLOWER: a: one: 31.5 s, was 3.1 s"]
+        );
+        assert!(now.slower_than(&record(["", ""])).is_empty());
+    }
+
+    #[test]
     fn neither_a_skip_nor_a_pass_of_other_code_clears_a_failure() {
         let (all, mut record) = example("now");
         let check = &all[5];
@@ -211,7 +242,7 @@ skipped 2026-01-08T00:00Z    - now  b: shy";
             ("now", Verdict::Passed, State::Passed),
             ("edited during the run", Verdict::Failed, State::Failed),
         ] {
-            let outcome = Outcome { check, verdict, seconds: None };
+            let outcome = Outcome { check, verdict, seconds: None, pause_s: None };
             record.add(&example(code).1, &outcome, Timestamp::now());
             assert_eq!(record.state(check), expected, "{code}, {verdict:?}");
         }

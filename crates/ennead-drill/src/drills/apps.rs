@@ -14,6 +14,7 @@ use ennead_model::{App, AppName, NodeName, components};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
+use ennead_spec::Spec;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 
@@ -52,7 +53,7 @@ pub async fn run(
         Session::open(global).await?
     };
     require_permission(&session)?;
-    let app = app_with_users(&session, app)?;
+    let app = app_with_users(session.spec(), app)?;
 
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
@@ -69,11 +70,11 @@ pub async fn run(
 /// Returns the named application, or else the first that users can reach without a key. Fails for
 /// any other: the load balancers would answer in its place, whatever happens to it.
 pub(super) fn app_with_users<'s>(
-    session: &'s Session,
+    spec: &'s Spec,
     name: Option<&AppName>,
 ) -> Result<&'s App, CommandError> {
     if let Some(name) = name {
-        let app = find(session.spec(), name)?;
+        let app = find(spec, name)?;
         return can_browse(app).then_some(app).ok_or_else(|| {
             CommandError::usage(format!("the drill's requests cannot reach {name}")).hint(
                 "name an application with `host` or `path`, and without `internal` and `api_key`",
@@ -81,7 +82,7 @@ pub(super) fn app_with_users<'s>(
         });
     }
 
-    let mut apps = session.spec().fleet.apps.values();
+    let mut apps = spec.fleet.apps.values();
     apps.find(|app| can_browse(app)).ok_or_else(|| {
         CommandError::usage("the spec has no application that users can reach without a key")
             .hint("add `host` or `path` to one of [apps]")
@@ -149,7 +150,7 @@ async fn rehearse(
         let passed = impact.is_within(drill) && impact.failed_at_first == 0;
         let mut summary = Summary::of(&impact, drill, passed);
         summary.details.push(impact.of_visitors());
-        show(&summary);
+        summary.conclude(session, drill, show);
         return Ok(passed);
     };
 
@@ -161,7 +162,7 @@ async fn rehearse(
     summary
         .details
         .push(format!("all replicas ready on other nodes after {moved:.1} s (limit {limit} s)"));
-    show(&summary);
+    summary.conclude(session, drill, show);
 
     // Wait only after the users have stopped: they would take CPU time from the booting server.
     healthy(session).await?;

@@ -115,6 +115,6 @@ async fn rehearse(
     let passed = impact.is_within(drill);
     let mut summary = Summary::of(&impact, drill, passed);
     summary.details.push(format!("{missing} of {} acknowledged writes were lost", written.len()));
-    show(&summary);
+    summary.conclude(session, drill, show);
     Ok(passed)
 }

@@ -86,6 +86,6 @@ async fn rehearse(
     healthy(session).await?;
 
     let passed = impact.is_within(drill);
-    show(&Summary::of(&impact, drill, passed));
+    Summary::of(&impact, drill, passed).conclude(session, drill, show);
     Ok(passed)
 }

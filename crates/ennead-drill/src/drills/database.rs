@@ -1,7 +1,6 @@
 //! Drills of the database: a client writes while something fails, and its history of writes is
 //! checked.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::time::Duration;
@@ -19,9 +18,10 @@ use ennead_terminal::error::{CommandError, OrExit};
 use ennead_terminal::exit_code::Exit;
 use tokio_util::sync::CancellationToken;
 
+use crate::catalogue::drill_of;
+use crate::evidence::Evidence;
 use crate::{
-    DrillError, DrillOptions, DrillReport, Fault, PlatformInfo, Target, Tell, evidence, may_begin,
-    rehearse,
+    DrillError, DrillOptions, DrillReport, Fault, PlatformInfo, Target, Tell, may_begin, rehearse,
 };
 
 /// A requested drill.
@@ -41,11 +41,19 @@ impl Asked {
     /// Returns the arguments that repeat this drill.
     pub fn repeat(&self) -> String {
         let arguments = match &self.fault {
-            Fault::PowerLoss { target: Target::Primary } => " --target primary".to_owned(),
-            Fault::PowerLoss { target: Target::Node(node) } => format!(" --target {node}"),
+            Fault::PowerLoss { targets } => {
+                let names = targets.iter().map(|target| match target {
+                    Target::Primary => "primary",
+                    Target::Node(node) => node.as_str(),
+                });
+                format!(" --target {}", names.collect::<Vec<_>>().join(","))
+            }
             Fault::SiteLoss { site: Some(site) } => format!(" --site {site}"),
             Fault::ProcessKill { process } => format!(" --process {process}"),
-            Fault::Partition { sites: Some((from, to)) } => format!(" --from {from} --to {to}"),
+            Fault::Partition { sites: Some((from, None)) } => format!(" --from {from}"),
+            Fault::Partition { sites: Some((from, Some(to))) } => {
+                format!(" --from {from} --to {to}")
+            }
             _ => String::new(),
         };
         let api = if self.without_api { " --without-api" } else { "" };
@@ -63,9 +71,7 @@ pub async fn execute(
     tell: Tell<'_>,
     cancel: &CancellationToken,
 ) -> Result<(DrillReport, Utf8PathBuf), CommandError> {
-    let ground =
-        ground(session, format!("ennead --spec {} drill {}", global.spec, asked.repeat()))?;
-
+    let ground = ground(session)?;
     let mut options = DrillOptions {
         without_api: asked.without_api,
         runs: asked.runs,
@@ -86,7 +92,10 @@ pub async fn execute(
     let ended = audit.end(tally(report.as_ref().ok(), cancel.is_cancelled()), true).await;
 
     let report = report.map_err(|error| drill_error(&error, global))?;
-    let dir = evidence::write(&asked.evidence, &report).or_exit(Exit::Internal)?;
+    let mut evidence = Evidence::of(session, drill_of(&asked.fault), report.started);
+    evidence.repeat = format!("ennead --spec {} drill {}", global.spec, asked.repeat());
+    evidence.add_runs(&report, options.rto_limit);
+    let dir = evidence.write(&asked.evidence).or_exit(Exit::Internal)?;
     ended?;
     Ok((report, dir))
 }
@@ -103,19 +112,13 @@ fn tally(report: Option<&DrillReport>, cancelled: bool) -> Tally {
     Tally { verdict, steps: runs, changed: runs, failed: u64::from(!passed), ..nothing_yet() }
 }
 
-/// Returns what a drill needs to know. `repeat` is the command for its evidence.
-pub(crate) fn ground(session: &Session, repeat: String) -> Result<PlatformInfo, CommandError> {
+/// Returns what a drill needs to know.
+pub(crate) fn ground(session: &Session) -> Result<PlatformInfo, CommandError> {
     let spec = session.spec();
     let password = session.vault().resolve(&Ref::new(RefKind::Secret, "postgres-app"));
-    let postgres = &spec.options.postgres;
     Ok(PlatformInfo {
         fleet: spec.fleet.clone(),
         drills: spec.drills,
-        spec_sha256: session.spec_sha256().to_owned(),
-        versions: BTreeMap::from([
-            ("ennead".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
-            ("postgresql".to_owned(), postgres.version.to_string()),
-        ]),
         login: Login {
             server_name: format!("db.{}.internal", spec.platform),
             ca: "/etc/ennead/ca.pem".into(),
@@ -129,7 +132,6 @@ pub(crate) fn ground(session: &Session, repeat: String) -> Result<PlatformInfo, 
             format!("{}.{}.internal", pooler::NAME, spec.platform),
             format!("{PODS_ADDRESS}:{}", pooler::PORT).parse().or_exit(Exit::Internal)?,
         ),
-        repeat,
     })
 }
 

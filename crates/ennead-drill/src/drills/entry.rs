@@ -162,7 +162,7 @@ async fn rehearse(session: &Session, loss: &Loss<'_>, show: Show) -> Result<bool
             .details
             .push(format!("the lost address was removed from the DNS record after {seconds:.1} s"));
     }
-    show(&summary);
+    summary.conclude(session, &loss.drill, show);
     Ok(passed)
 }
 

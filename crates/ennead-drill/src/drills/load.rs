@@ -17,6 +17,7 @@ use futures::future::try_join_all;
 
 use super::apps::app_with_users;
 use crate::LOAD;
+use crate::evidence::{self, Case};
 use crate::frame::{audited, require_permission, stopped};
 use crate::traffic::cost::{Cost, Reading, cost};
 use crate::traffic::load::{Answers, Load};
@@ -60,7 +61,7 @@ pub async fn run(
     require_permission(&session)?;
 
     let spec = session.spec();
-    let app = app_with_users(&session, options.app)?;
+    let app = app_with_users(session.spec(), options.app)?;
     if let Some(path) = options.paths.iter().find(|path| !path.starts_with('/')) {
         return Err(CommandError::usage(format!("the path {path} must begin with /")));
     }
@@ -79,6 +80,8 @@ pub async fn run(
     let load = Load { addresses: &addresses, urls, rate, connections, seconds };
 
     let rehearsal = async {
+        let mut case =
+            Case::new(LOAD.name.to_owned(), format!("{rate} requests a minute to {}", app.name));
         say_with_time("measuring the platform without requests");
         let clock = Stopwatch::start();
         let quiet = Reading::take(&session, &clock).await?;
@@ -97,7 +100,12 @@ pub async fn run(
 
         let has_no_page = options.paths.is_empty() && answers.status == Some(404);
         let missing_page = has_no_page.then_some((&app.name, app_path[0].as_str()));
+        case.details = answers.describe(rate).into();
+        if !passed {
+            case.fail("requests have failed, or the rate was not reached");
+        }
         show(&Outcome { passed, answers, cost, missing_page });
+        evidence::keep(&session, &LOAD, vec![case]);
         Ok(passed)
     };
     audited(&session, &LOAD, Box::pin(rehearsal)).await

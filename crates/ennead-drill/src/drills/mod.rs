@@ -1,5 +1,6 @@
 //! What each drill does. All drills of the database share one course, which is in `rehearsal/`.
 
+pub mod all;
 pub mod apps;
 pub mod cache;
 pub mod control;

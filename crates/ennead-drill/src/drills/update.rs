@@ -27,7 +27,7 @@ const MOVE_MAX: Duration = Duration::from_secs(10);
 pub async fn run(global: &Global, app: Option<&AppName>, show: Show) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     require_permission(&session)?;
-    let app = app_with_users(&session, app)?;
+    let app = app_with_users(session.spec(), app)?;
 
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;
@@ -98,7 +98,7 @@ async fn rehearse(
             ));
         }
     }
-    show(&summary);
+    summary.conclude(session, &UPDATE_UNDER_LOAD, show);
     Ok(passed)
 }
 

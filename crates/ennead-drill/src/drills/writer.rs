@@ -13,7 +13,7 @@ use ennead_terminal::exit_code::Exit;
 use super::database::ground;
 use crate::traffic::client::SERVED_MAX;
 use crate::watch::{Watch, read_back};
-use crate::{Measured, Platform as _, check_history};
+use crate::{History, Measured, Platform as _, check_history};
 
 pub(super) struct Writer<'a> {
     session: &'a Session,
@@ -30,10 +30,8 @@ impl<'a> Writer<'a> {
         at_most: Duration,
     ) -> Result<Self, CommandError> {
         let run = format!("drill-{}", now().as_second());
-        let config = ProbeConfig {
-            duration_s_max: at_most.as_secs(),
-            ..ground(session, String::new())?.probe(&run)
-        };
+        let config =
+            ProbeConfig { duration_s_max: at_most.as_secs(), ..ground(session)?.probe(&run) };
         let pipe = session.open_probe(node).await.or_exit(Exit::DrillFailed)?;
         let watch = Watch::start(pipe, &config, Stopwatch::start()).await;
         Ok(Self { session, node, config, watch: watch.or_exit(Exit::DrillFailed)? })
@@ -46,11 +44,11 @@ impl<'a> Writer<'a> {
     }
 
     /// Stops, and compares the acknowledged writes with the database.
-    pub(super) async fn check(self) -> Result<Measured, String> {
+    pub(super) async fn check(self) -> Result<(Measured, History), String> {
         let history = self.watch.stop().await;
         let pipe = self.session.open_probe(self.node).await.map_err(|error| error.to_string())?;
         let kept = tell_while("reading all writes back", read_back(pipe, &self.config)).await;
         let kept = kept.map_err(|error| format!("cannot read the writes back: {error}"))?;
-        Ok(check_history(&history, &kept))
+        Ok((check_history(&history, &kept), history))
     }
 }

@@ -1,12 +1,13 @@
-//! The picture of one run.
+//! The picture of one case.
 
 use std::fmt::Write as _;
 
 use super::picture::{Axis, SECOND, grouped, micros_f64};
 use super::svg::{Anchor, Canvas, width_of};
+use super::{Case, Ending, Evidence, Visitors, visitors};
 use crate::checker::Measured;
 use crate::mark::{Mark, MarkKind};
-use crate::report::{DrillReport, RunReport};
+use crate::report::RunReport;
 use crate::verdict::seconds;
 
 const WIDTH: f64 = 1200.0;
@@ -19,9 +20,31 @@ const LABEL_LINE: f64 = 20.0;
 const WRITES_HEIGHT: f64 = 120.0;
 const ROW_HEIGHT: f64 = 26.0;
 const SPACE: f64 = 12.0;
+const RED: &str = "Red: requests that failed or were slow.";
 
-/// Returns the picture.
-pub(super) fn render(report: &DrillReport, run: &RunReport) -> String {
+/// Returns the picture; `None` if the case has measured nothing over time.
+pub(super) fn render(evidence: &Evidence, case: &Case) -> Option<String> {
+    match case.run.as_ref().filter(|run| run.history.to_us > 0) {
+        Some(run) => Some(of_run(evidence, case, run)),
+        None => Some(of_visitors(evidence, case, case.visitors.as_ref()?)),
+    }
+}
+
+fn of_visitors(evidence: &Evidence, case: &Case, visitors: &Visitors) -> String {
+    let to = micros_f64(visitors.seconds.len() as u64) * SECOND;
+    let axis = Axis { from: 0.0, to, left: LEFT, right: RIGHT, zero: visitors.fault_s * SECOND };
+    let bottom = LABELS + visitors::HEIGHT + SPACE;
+
+    let mut canvas = Canvas::new(WIDTH, bottom + 72.0);
+    header(&mut canvas, evidence, case);
+    axis.draw(&mut canvas, LABELS, bottom);
+    row_name(&mut canvas, LABELS + 18.0, "requests");
+    visitors::draw(&mut canvas, &axis, visitors, LABELS);
+    canvas.text("muted tiny", LEFT, bottom + 50.0, Anchor::Start, RED);
+    canvas.finish(&format!("{}: {}", case.title, case.ending.word()))
+}
+
+fn of_run(evidence: &Evidence, case: &Case, run: &RunReport) -> String {
     let zero = run.broken_us().unwrap_or(run.history.from_us);
     let axis = Axis {
         from: micros_f64(run.history.from_us),
@@ -35,79 +58,62 @@ pub(super) fn render(report: &DrillReport, run: &RunReport) -> String {
     // The top of each row.
     let writes = labels.last().map_or(LABELS, |label| label.y + LABEL_LINE) + 6.0;
     let reads = writes + WRITES_HEIGHT + SPACE;
-    let primary = reads + ROW_HEIGHT / 2.0 + SPACE;
+    let visits = reads + ROW_HEIGHT / 2.0 + SPACE;
+    let primary = visits + case.visitors.as_ref().map_or(0.0, |_| visitors::HEIGHT + SPACE);
     let server = primary + ROW_HEIGHT + SPACE;
     let bottom = server + ROW_HEIGHT + SPACE;
 
     let mut canvas = Canvas::new(WIDTH, bottom + 72.0);
-    header(&mut canvas, report, run);
+    header(&mut canvas, evidence, case);
     axis.draw(&mut canvas, writes, bottom);
     writes_row(&mut canvas, &axis, run, writes);
     reads_row(&mut canvas, &axis, run, reads);
+    if let Some(seen) = &case.visitors {
+        row_name(&mut canvas, visits + 18.0, "visitors");
+        visitors::draw(&mut canvas, &axis, seen, visits);
+    }
     primary_row(&mut canvas, &axis, run, primary);
     server_row(&mut canvas, &axis, run, server);
 
     draw_labels(&mut canvas, &labels, bottom);
     if let Some(measured) = &run.measured {
-        draw_gap(&mut canvas, &axis, measured, report.rto_limit_ms, (writes, bottom));
+        let limit_s = case.writes.as_ref().and_then(|it| it.limit.limit_s);
+        draw_gap(&mut canvas, &axis, measured, limit_s, (writes, bottom));
     }
 
-    let foot = "Seconds since the fault, on the probe's clock. \
-                Bars: acknowledged writes. Hatched: no write was acknowledged.";
-    canvas.text("muted tiny", LEFT, bottom + 50.0, Anchor::Start, foot);
-    canvas.finish(&summary(report, run))
+    let red = case.visitors.as_ref().map_or("", |_| RED);
+    let foot = format!("Seconds since the fault. Hatched: no write was acknowledged. {red}");
+    canvas.text("muted tiny", LEFT, bottom + 50.0, Anchor::Start, &foot);
+    canvas.finish(&format!("{}: {}", case.title, case.ending.word()))
 }
 
-fn summary(report: &DrillReport, run: &RunReport) -> String {
-    let title = &report.drill;
-    let target = run.target.as_ref().map_or("?", |target| target.as_str());
-    match &run.measured {
-        Some(measured) => format!(
-            "{title} of {target}: {} without an acknowledged write, {} of {} lost, verdict {}",
-            seconds(measured.rto_us),
-            measured.lost.len(),
-            grouped(measured.acknowledged),
-            run.verdict.word()
-        ),
-        None => format!("{title} of {target}: not measured, verdict {}", run.verdict.word()),
-    }
-}
-
-fn header(canvas: &mut Canvas, report: &DrillReport, run: &RunReport) {
-    let target = run.target.as_ref().map_or("no server", |target| target.as_str());
-    let suffix = if run.target == run.primary_before { " · the primary" } else { "" };
-    let what = if run.touched.len() > 1 { run.fault.as_str() } else { target };
-    let title = format!("{}: {}{suffix}", report.drill, shortened(what, 60));
-    canvas.text("title", 36.0, 46.0, Anchor::Start, &title);
-
-    let probe = run.probe_node.as_ref().map_or("nowhere", |node| node.as_str());
+fn header(canvas: &mut Canvas, evidence: &Evidence, case: &Case) {
+    canvas.text("title", 36.0, 46.0, Anchor::Start, &shortened(&case.title, 56));
     let subtitle = format!(
-        "{} · {} nodes · {} · run {} of {} · probe on {probe}",
-        report.platform,
-        report.nodes,
-        run.started.strftime("%Y-%m-%d %H:%M:%S UTC"),
-        run.number,
-        report.runs_asked,
+        "{} · {} nodes · {} · {}",
+        evidence.platform,
+        evidence.nodes,
+        evidence.cloud.as_deref().unwrap_or("in the lab"),
+        case.started.strftime("%Y-%m-%d %H:%M:%S UTC"),
     );
     canvas.text("muted", 36.0, 70.0, Anchor::Start, &subtitle);
 
-    let (pill, word) = if run.verdict.passed { ("pass", "PASS") } else { ("fail", "FAIL") };
-    canvas.rect(pill, 36.0, 84.0, (58.0, 24.0), "");
-    canvas.text("on", 65.0, 101.0, Anchor::Middle, word);
-    if let Some(reason) = run.verdict.reasons.first() {
-        canvas.text("failtext small", 104.0, 101.0, Anchor::Start, &shortened(reason, 100));
+    let pill = if case.ending == Ending::Passed { "pass" } else { "fail" };
+    canvas.rect(pill, 36.0, 84.0, (92.0, 24.0), "");
+    canvas.text("on", 82.0, 101.0, Anchor::Middle, case.ending.word());
+    if let Some(reason) = case.reasons.first() {
+        canvas.text("failtext small", 138.0, 101.0, Anchor::Start, &shortened(reason, 100));
     }
 
-    let Some(measured) = &run.measured else { return };
-    let in_limit = measured.rto_us / 1000 <= report.rto_limit_ms;
+    let Some(writes) = &case.writes else { return };
+    let in_limit = writes.limit.limit_s.is_none_or(|limit| writes.pause_s <= limit);
     let class = if in_limit { "big passtext" } else { "big failtext" };
-    canvas.text(class, RIGHT - 190.0, 62.0, Anchor::End, &seconds(measured.rto_us));
-    let limit = format!("without writes, limit {}", seconds(report.rto_limit_ms * 1000));
-    canvas.text("muted small", RIGHT - 190.0, 84.0, Anchor::End, &limit);
+    canvas.text(class, RIGHT - 170.0, 62.0, Anchor::End, &format!("{:.1} s", writes.pause_s));
+    canvas.text("muted small", RIGHT - 170.0, 84.0, Anchor::End, "without writes");
 
-    let class = if measured.lost.is_empty() { "big passtext" } else { "big failtext" };
-    canvas.text(class, RIGHT, 62.0, Anchor::End, &grouped(measured.lost.len()));
-    let caption = format!("lost of {} writes", grouped(measured.acknowledged));
+    let class = if writes.lost == 0 { "big passtext" } else { "big failtext" };
+    canvas.text(class, RIGHT, 62.0, Anchor::End, &grouped(writes.lost));
+    let caption = format!("lost of {} writes", grouped(writes.acknowledged));
     canvas.text("muted small", RIGHT, 84.0, Anchor::End, &caption);
 }
 
@@ -295,14 +301,14 @@ fn server_row(canvas: &mut Canvas, axis: &Axis, run: &RunReport, y: f64) {
     segment(canvas, axis, y, "one", (axis.from, off), "running");
     segment(canvas, axis, y, "off", (off, on), "fault");
     segment(canvas, axis, y, "wait", (on, back), "starting, catching up");
-    segment(canvas, axis, y, "two", (back, axis.to), "streaming");
+    segment(canvas, axis, y, "two", (back, axis.to), "back");
 }
 
 fn draw_gap(
     canvas: &mut Canvas,
     axis: &Axis,
     measured: &Measured,
-    limit_ms: u64,
+    limit_s: Option<f64>,
     (top, bottom): (f64, f64),
 ) {
     let (start, end) =
@@ -312,11 +318,12 @@ fn draw_gap(
     canvas.line("gapedge", (start, top), (start, top + WRITES_HEIGHT));
     canvas.line("gapedge", (end, top), (end, top + WRITES_HEIGHT));
 
-    let limit = micros_f64(measured.gap_start_us) + micros_f64(limit_ms.saturating_mul(1000));
+    let Some(limit_s) = limit_s else { return };
+    let limit = micros_f64(measured.gap_start_us) + limit_s * SECOND;
     if limit < axis.to {
         let x = axis.x(limit);
         canvas.line("limit", (x, top), (x, bottom));
-        let text = format!("limit {} s", limit_ms / 1000);
+        let text = format!("limit {limit_s} s");
         canvas.text("limittext tiny", x + 4.0, top + 12.0, Anchor::Start, &text);
     }
 }

@@ -60,20 +60,33 @@ fn a_killed_process_may_come_back_where_it_was() {
 
 #[test]
 fn the_client_runs_on_the_majority_side() {
-    let both = |from, to| Fault::Partition { sites: Some((site(from), site(to))) };
+    let both = |from, to| Fault::Partition { sites: Some((site(from), Some(site(to)))) };
     for fault in [Fault::Partition { sites: None }, both("west", "east"), both("east", "west")] {
         for (primary, takeover) in [("db-1", true), ("db-3", false)] {
             let plan = planned(&fault, primary).unwrap();
-            let strings = |names: &[&str]| names.iter().map(ToString::to_string).collect();
-            let partition = LabFault::Partition {
-                from: strings(&["app-1", "db-1"]),
-                to: strings(&["app-2", "db-2", "db-3"]),
-            };
-            assert_eq!(plan.breaks, Break::Order(partition));
+            let sides = [&["app-1", "db-1"][..], &["app-2", "db-2", "db-3"]];
+            let sides = sides.map(|side| side.iter().copied().map(name).collect());
+            assert_eq!(plan.breaks, Break::Separate(sides));
             assert_eq!((plan.takeover, plan.probe), (takeover, name("app-2")));
             assert_eq!(plan.beyond, Some(name("app-1")));
         }
     }
 
     assert_eq!(planned(&both("west", "west"), "db-1"), Err(DrillError::OneSide));
+}
+
+#[test]
+fn several_servers_are_lost_together_and_in_the_worst_case_with_the_primary() {
+    let both = |one, other| Fault::PowerLoss { targets: vec![one, Target::Node(name(other))] };
+    let plan = planned(&both(Target::Node(name("app-1")), "db-2"), "db-1").unwrap();
+    assert_eq!(plan.breaks, Break::CutPower(vec![name("app-1"), name("db-2")]));
+    assert!(!plan.takeover);
+
+    let steady = steady(&fleet(), &healthy("db-1")).unwrap();
+    let worst = plan.hitting_the_primary(&steady, &fleet()).unwrap();
+    assert_eq!(worst.first, Some(Move { from: name("db-1"), to: name("db-2") }));
+
+    assert_eq!(planned(&both(Target::Primary, "db-1"), "db-1").unwrap().touched, [name("db-1")]);
+    let refused = planned(&both(Target::Primary, "db-2"), "db-1");
+    assert!(matches!(refused, Err(DrillError::NoMajority { .. })), "{refused:?}");
 }

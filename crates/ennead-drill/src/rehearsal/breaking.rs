@@ -58,6 +58,12 @@ impl Rehearsal<'_> {
                 let killed = platform.kill(node, *process);
                 until(cancel, confirmed_by(limit, "the process was not killed", killed)).await?;
             }
+            Break::Separate(sides) => {
+                // Not aborted by an interrupt, or rules could arrive after the repair.
+                let separated = platform.separate(sides, self.lasts_at_most());
+                confirmed_by(limit, "the nodes did not load the partition's rules", separated)
+                    .await?;
+            }
             Break::Order(fault) => {
                 let id = self.order(fault).await?;
                 self.fault_ids.push(id);
@@ -78,14 +84,20 @@ impl Rehearsal<'_> {
         }
     }
 
-    async fn order(&self, fault: &LabFault) -> Result<u64, RunError> {
+    /// Returns a time that covers the rest of the run until the repair. A fault ends after it, even
+    /// if ennead has died.
+    pub(super) fn lasts_at_most(&self) -> Duration {
         let timing = self.options.timing;
-        // Covers the rest of the run until the repair. The lab then ends the fault, even if ennead
-        // has died.
-        let at_most =
-            timing.power_deadline * 2 + (timing.writes_deadline + timing.keep_writing) * 3;
-        let ordered = self.platform.order_fault(fault, at_most);
-        confirmed_by(timing.power_deadline, "the lab's fault did not become active", ordered).await
+        let visitors = self.options.visitors.as_ref().map(|(_, patience)| *patience);
+        timing.power_deadline * 2
+            + (timing.writes_deadline + timing.keep_writing) * 3
+            + visitors.unwrap_or_default()
+    }
+
+    async fn order(&self, fault: &LabFault) -> Result<u64, RunError> {
+        let ordered = self.platform.order_fault(fault, self.lasts_at_most());
+        let limit = self.options.timing.power_deadline;
+        confirmed_by(limit, "the lab's fault did not become active", ordered).await
     }
 
     /// Checks that the cloud reports all these nodes as off. If one is on again after its power-off
@@ -121,6 +133,7 @@ impl Rehearsal<'_> {
         {
             match &plan.breaks {
                 Break::CutPower(nodes) => errors.extend(self.restore_power(&plan, nodes).await),
+                Break::Separate(sides) => errors.extend(self.reconnect(&plan, sides).await),
                 Break::Order(fault) => errors.extend(self.end_fault(&plan, fault).await),
                 Break::Kill { .. } | Break::Switchover(_) => {}
             }
@@ -173,6 +186,24 @@ impl Rehearsal<'_> {
         let results = join_all(requests).await;
         let what = "THE SERVER IS STILL WITHOUT POWER: the cloud did not switch it on";
         results.into_iter().filter_map(Result::err).map(RunError::late(what)).collect()
+    }
+
+    async fn reconnect(&mut self, plan: &Plan, sides: &[Vec<NodeName>; 2]) -> Vec<RunError> {
+        self.mark(MarkKind::MendAsked, &plan.what);
+        let (platform, pause) = (self.platform, self.options.timing.pause);
+        let requests = sides.iter().flatten().map(|node| {
+            let attempt =
+                move || async move { platform.reconnect(node).await.map_err(|it| it.to_string()) };
+            wait_until(REPAIR_DEADLINE, pause, attempt)
+        });
+
+        let results = join_all(requests).await.into_iter();
+        let what = "a node keeps the partition's rules until they expire: it did not remove them";
+        let errors: Vec<_> = results.filter_map(Result::err).map(RunError::late(what)).collect();
+        if errors.is_empty() {
+            self.mark(MarkKind::MendConfirmed, &plan.what);
+        }
+        errors
     }
 
     async fn end_fault(&mut self, plan: &Plan, fault: &LabFault) -> Vec<RunError> {

@@ -146,7 +146,14 @@ impl<'a> Rehearsal<'a> {
     ) -> Result<(), RunError> {
         let plan = until(cancel, self.prepare()).await?;
         self.break_now(&plan, cancel).await?;
-        until(cancel, self.wait_for_writes(&plan)).await
+        until(cancel, self.wait_for_writes(&plan)).await?;
+
+        let Some((client, patience)) = &self.options.visitors else { return Ok(()) };
+        self.say("waiting until visitors are served");
+        let since = self.clock.elapsed().saturating_sub(self.confirmed);
+        let served = client.served_within(client.clock.elapsed().saturating_sub(since), *patience);
+        until(cancel, async { served.await.map_err(RunError::late("visitors were not served")) })
+            .await
     }
 
     async fn prepare(&mut self) -> Result<Plan, RunError> {
@@ -179,7 +186,11 @@ impl<'a> Rehearsal<'a> {
         let timing = self.options.timing;
         let judge = |inventory: &Inventory| {
             let steady = steady(self.fleet(), inventory).map_err(|reasons| summary(&reasons))?;
-            match self.options.fault.plan(&steady, self.fleet()) {
+            let mut plan = self.options.fault.plan(&steady, self.fleet());
+            if self.options.hits_primary {
+                plan = plan.and_then(|it| it.hitting_the_primary(&steady, self.fleet()));
+            }
+            match plan {
                 // A replica becomes synchronous only after it has caught up, so keep waiting.
                 Err(error @ DrillError::NoReplica { .. }) => Err(error.to_string()),
                 plan => Ok((steady, versions(self.fleet(), inventory), plan)),
@@ -223,6 +234,9 @@ impl<'a> Rehearsal<'a> {
         run: &str,
     ) -> Result<(Watch, ProbeConfig), RunError> {
         let mut config = self.info.probe(run);
+        // It must outlast the fault, and the two waits for health after it.
+        let waits = self.lasts_at_most() + self.options.timing.healthy_deadline * 2;
+        config.duration_s_max = config.duration_s_max.max(waits.as_secs());
         if self.allows_no_error() {
             let (name, address) = self.info.pooler.clone();
             config = config.patient(name, Endpoint { node: node.to_string(), address });

@@ -34,9 +34,11 @@ impl Rehearsal<'_> {
         let recovered = self.run_until_recovery(cancel).await;
         note(&mut reasons, recovered);
 
+        let mut unrepaired = Vec::new();
         for error in self.repair().await {
-            note(&mut reasons, Err(error));
+            note(&mut unrepaired, Err(error));
         }
+        reasons.extend(unrepaired.iter().cloned());
 
         let mut healthy = false;
         if self.state != State::Untouched {
@@ -73,7 +75,7 @@ impl Rehearsal<'_> {
         let may_continue = healthy && !cancel.is_cancelled();
         let versions = std::mem::take(&mut self.versions);
         let report = self.report(history, marks, measured, verdict);
-        (RunReport { beyond, ..report }, versions, may_continue)
+        (RunReport { beyond, unrepaired, ..report }, versions, may_continue)
     }
 
     fn report(
@@ -98,6 +100,7 @@ impl Rehearsal<'_> {
             marks,
             measured,
             beyond: None,
+            unrepaired: Vec::new(),
             timelines: history.timelines.clone(),
             failures: history.failures.clone(),
             verdict,

@@ -15,12 +15,11 @@ use ennead_model::{NodeName, components};
 use thiserror::Error;
 use tokio_util::sync::CancellationToken;
 
-use crate::catalogue::drill_of;
 use crate::error::DrillError;
 use crate::mark::MarkKind;
 use crate::platform::{Platform, PlatformError};
 use crate::platform_info::{DrillOptions, PlatformInfo};
-use crate::report::{DrillReport, REPORT_FORMAT_VERSION};
+use crate::report::DrillReport;
 use crate::steady::{POSTGRES, Steady};
 use crate::verdict::Verdict;
 use crate::watch::WatchError;
@@ -78,27 +77,17 @@ pub async fn rehearse(
 ) -> Result<DrillReport, DrillError> {
     may_begin(platform, info, options)?;
 
-    let started = now();
-    let drill = drill_of(&options.fault);
     let mut report = DrillReport {
-        format_version: REPORT_FORMAT_VERSION,
-        drill: drill.name.to_owned(),
-        proves: drill.proves.to_owned(),
+        drill: options.fault.name().to_owned(),
         without_api: options.without_api,
-        platform: info.fleet.platform.clone(),
-        nodes: info.fleet.nodes.len(),
-        started,
-        ended: started,
-        rto_limit_ms: u64::try_from(options.rto_limit.as_millis()).unwrap_or(u64::MAX),
+        started: now(),
         runs_asked: options.runs,
         runs: Vec::new(),
         rto_us: None,
         acknowledged: 0,
         lost: 0,
         rejoin_us: None,
-        versions: info.versions.clone(),
-        spec_sha256: info.spec_sha256.clone(),
-        repeat: info.repeat.clone(),
+        versions: std::collections::BTreeMap::new(),
         verdict: Verdict::of(Vec::new()),
     };
 
@@ -112,7 +101,6 @@ pub async fn rehearse(
         }
     }
 
-    report.ended = now();
     Ok(report.summed_up())
 }
 

@@ -152,8 +152,6 @@ pub(crate) fn info_of(platform: &FakePlatform) -> PlatformInfo {
     PlatformInfo {
         fleet: fleet(),
         drills: true,
-        spec_sha256: ennead_model::sha256_hex("spec"),
-        versions: BTreeMap::from([("ennead".to_owned(), "0.1.0".to_owned())]),
         login: Login {
             server_name: SERVER_NAME.to_owned(),
             ca: CA.into(),
@@ -164,7 +162,6 @@ pub(crate) fn info_of(platform: &FakePlatform) -> PlatformInfo {
         write_port: platform.database.port,
         read_port: platform.database.port,
         pooler: (SERVER_NAME.to_owned(), ([127, 0, 0, 1], platform.database.port).into()),
-        repeat: "ennead drill power-loss --target primary".to_owned(),
     }
 }
 
@@ -248,6 +245,24 @@ impl Platform for FakePlatform {
     async fn reset_fence_count(&self, node: &NodeName) -> Result<(), PlatformError> {
         self.world.lock().unwrap().calls.push(format!("forget acts {node}"));
         Ok(())
+    }
+
+    async fn separate(
+        &self,
+        sides: &[Vec<NodeName>; 2],
+        at_most: Duration,
+    ) -> Result<(), PlatformError> {
+        let [from, to] = sides.each_ref().map(|it| it.iter().map(ToString::to_string).collect());
+        self.order_fault(&LabFault::Partition { from, to }, at_most).await.map(drop)
+    }
+
+    async fn reconnect(&self, _: &NodeName) -> Result<(), PlatformError> {
+        let is_partition = |it: &(&u64, &LabFault)| matches!(it.1, LabFault::Partition { .. });
+        let id = self.world.lock().unwrap().faults.iter().find(is_partition).map(|it| *it.0);
+        match id {
+            Some(id) => self.clear_fault(id).await,
+            None => Ok(()),
+        }
     }
 
     fn is_lab(&self) -> bool {

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use ennead_host::clock::{Stopwatch, pause_for, wait_until};
+use ennead_host::clock::{DeadlineError, Stopwatch, pause_for, wait_until};
 use ennead_model::NodeName;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
@@ -32,7 +32,7 @@ pub(crate) enum Failure {
 }
 
 /// Requests in their order, with their results, timed from the start of the client.
-#[derive(Clone)]
+#[derive(Debug, Clone)]
 pub struct Client {
     pub clock: Stopwatch,
     requests: Arc<Mutex<Vec<Request>>>,
@@ -110,9 +110,18 @@ impl Client {
     /// Waits until requests have succeeded for a while, counted from `moment` or from the last
     /// failed or slow request, whichever is later, and until no earlier one hangs.
     pub(crate) async fn served_since(&self, moment: Duration) -> Result<(), CommandError> {
-        let look = || async { require_served(&self.requests(), moment, self.clock.elapsed()) };
-        let waiting = wait_until(SERVED_MAX, LOOK_EVERY, look);
+        let waiting = self.served_within(moment, SERVED_MAX);
         tell_while("waiting until requests succeed", waiting).await.or_exit(Exit::DrillFailed)
+    }
+
+    /// Like [`Self::served_since`], with another time limit and without messages.
+    pub(crate) async fn served_within(
+        &self,
+        moment: Duration,
+        limit: Duration,
+    ) -> Result<(), DeadlineError> {
+        let look = || async { require_served(&self.requests(), moment, self.clock.elapsed()) };
+        wait_until(limit, LOOK_EVERY, look).await
     }
 
     /// Cuts power to nodes, waits until requests succeed again and `meanwhile` has ended, and
@@ -183,6 +192,15 @@ impl Client {
     /// Returns the impact so far.
     pub(crate) fn impact(&self) -> Impact {
         Impact::of(&self.requests(), self.clock.elapsed())
+    }
+
+    /// Returns the impact on requests that had not ended at a moment. Its seconds cover all.
+    pub(crate) fn impact_since(&self, moment: Duration) -> Impact {
+        let seconds = self.impact().seconds;
+        let requests = self.requests();
+        let earlier =
+            requests.iter().take_while(|it| it.ended.is_some_and(|it| it < moment)).count();
+        Impact { seconds, ..Impact::of(&requests[earlier..], self.clock.elapsed()) }
     }
 }
 

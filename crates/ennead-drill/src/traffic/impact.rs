@@ -9,7 +9,7 @@ use crate::Drill;
 const STEADY: Duration = Duration::from_secs(5);
 
 /// A request, from the moment at which it is sent.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(super) struct Request {
     pub(super) begun: Duration,
     /// `None` while it waits.
@@ -55,13 +55,17 @@ pub(super) fn require_served(
 }
 
 /// The impact of a fault on the client.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Impact {
     /// The time from the first failed or slow request to the first one after the last; zero if
     /// there is none.
     pub(crate) errors: Duration,
     /// That time, without the stretches in which users were served steadily.
     pub outage: Duration,
+    /// The longest of its stretches.
+    pub(crate) longest_outage: Duration,
+    /// For each second since the client's start, how many requests went well and how many did not.
+    pub(crate) seconds: Vec<[u32; 2]>,
     /// Includes requests that still hang.
     pub failed: usize,
     /// How many would have failed for a client that never tries another address.
@@ -85,12 +89,22 @@ impl Impact {
             }
         }
 
+        let mut seconds: Vec<[u32; 2]> = Vec::new();
+        for request in requests {
+            let second = usize::try_from(request.begun.as_secs()).unwrap_or_default();
+            seconds.resize(seconds.len().max(second + 1), [0; 2]);
+            seconds[second][usize::from(request.has_suffered(now))] += 1;
+        }
+
+        let lengths = || spans.iter().map(|(start, end)| end.saturating_sub(*start));
         let whole = spans.first().zip(spans.last());
         let hangs = |it: &Request| it.ended.is_none() && it.is_slow(now);
         let failed = requests.iter().filter(|it| it.error.is_some() || hangs(it)).count();
         Self {
             errors: whole.map_or(Duration::ZERO, |(first, last)| last.1.saturating_sub(first.0)),
-            outage: spans.iter().map(|(start, end)| end.saturating_sub(*start)).sum(),
+            outage: lengths().sum(),
+            longest_outage: lengths().max().unwrap_or_default(),
+            seconds,
             failed,
             failed_at_first: failed + requests.iter().filter(|it| it.is_repeated).count(),
             sent: requests.len(),

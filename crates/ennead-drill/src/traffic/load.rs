@@ -40,6 +40,19 @@ pub struct Answers {
     pub longest_ms: f64,
 }
 
+impl Answers {
+    /// Returns a line about the rate and the times, and one about failures.
+    pub fn describe(&self, wanted: u32) -> [String; 2] {
+        let Self { sent, failed, status, rate, p50_ms, p99_ms, longest_ms } = self;
+        let status = status.map(|it| format!(", the first with status {it}")).unwrap_or_default();
+        let times = format!("p50 {p50_ms:.1} ms, p99 {p99_ms:.1} ms, longest {longest_ms:.1} ms");
+        [
+            format!("{rate:.0} of {wanted} requests a minute; {times}"),
+            format!("{failed} of {sent} requests failed{status}"),
+        ]
+    }
+}
+
 impl Load<'_> {
     /// Sends the requests. Each connection keeps its own steady pace, and they start one after
     /// another, so that their requests do not arrive in bursts.

@@ -16,6 +16,8 @@ const VOLUME_MOVE_S: u32 = 60;
 /// Seconds between two backups of a volume.
 const VOLUME_BACKUP_S: u32 = 3600;
 
+const CACHE: &str = "cache";
+
 /// The servers that a service needs to keep running.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Needs {
@@ -49,6 +51,12 @@ pub struct PlacedService {
     pub promised: bool,
 }
 
+impl PlacedService {
+    pub fn is_cache(&self) -> bool {
+        self.name == CACHE
+    }
+}
+
 /// Returns the services that a fleet runs.
 pub(super) fn place(fleet: &Fleet, options: &Options) -> Vec<PlacedService> {
     let service = |name: &str, component: &ComponentName, needs, after_s, promised| {
@@ -65,7 +73,7 @@ pub(super) fn place(fleet: &Fleet, options: &Options) -> Vec<PlacedService> {
     let all = [
         service("applications", kubelet::NAME, Needs::One, 3, true),
         place_volumes(fleet, options),
-        service("cache", valkey::NAME, Needs::Majority, 13, false),
+        service(CACHE, valkey::NAME, Needs::Majority, 13, false),
         service("kubernetes", components::KUBERNETES_ETCD, Needs::Majority, 3, false),
     ];
     all.into_iter().flatten().collect()

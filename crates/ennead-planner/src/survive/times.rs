@@ -220,7 +220,11 @@ pub(super) fn elect(settings: &Settings) -> Formula {
 /// Returns the time of a planned switchover.
 #[must_use]
 pub(super) fn switchover() -> Formula {
-    Formula { of: "a planned switchover", terms: vec![promotion(), mark_up()] }
+    // Source of both: `docs/reference/measurements-failover.md`, "Switchovers".
+    let transactions = fixed("open transactions end", 0, 3000, "the poolers");
+    let handover = fixed("the primary hands its lease over", 2000, 2000, "Patroni");
+    let terms = vec![transactions, handover, promotion(), mark_up()];
+    Formula { of: "a planned switchover", terms }
 }
 
 /// Returns the time until a primary that had stepped down accepts writes again.
@@ -377,7 +381,7 @@ mod tests {
         assert_eq!(range(stall(&settings)), (0, 12));
         assert_eq!(range(mark_down()), (0, 6));
         assert_eq!(range(elect(&settings)), (1, 2));
-        assert_eq!(range(switchover()), (0, 3));
+        assert_eq!(range(switchover()), (2, 8));
 
         // Keepalived takes 1.5 to 2 s, the cloud 1 to 5 s.
         assert_eq!(range(address_failover()), (2, 7));

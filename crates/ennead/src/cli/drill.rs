@@ -8,6 +8,7 @@ use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Args, Subcommand};
 use ennead_drill::drills::database::Asked;
 use ennead_drill::drills::gray::Gray;
+use ennead_drill::evidence::DIRECTORY;
 use ennead_drill::{Drill, Fault, Process, Target};
 use ennead_model::{AppName, NodeName, SiteName};
 
@@ -22,7 +23,13 @@ pub(crate) enum DrillCommand {
         #[arg(long)]
         json: bool,
     },
-    /// Cut power to a database server
+    /// Try every promise of the spec, test a restore, and write one report
+    ///
+    /// It causes the worst failures of each kind, one after the other, and judges them by the times
+    /// of `ennead check --survive`. It also installs updates and reboots every node. It first lists
+    /// the cases, and asks. The exit code is 6 if a case has failed, and 3 if one is not proven.
+    All(AllArgs),
+    /// Cut power to one server or several, by default the primary's
     PowerLoss(PowerLossArgs),
     /// Cut power to a whole site, by default the primary's
     SiteLoss(SiteLossArgs),
@@ -34,7 +41,7 @@ pub(crate) enum DrillCommand {
     DeadHost(RunOptions),
     /// Move the primary to a replica, as for maintenance
     Switchover(RunOptions),
-    /// Cut the network between two sites; lab only
+    /// Cut the network between sites
     Partition(PartitionArgs),
     /// Cut power to the cache's primary
     CacheNodeLoss {
@@ -99,6 +106,32 @@ pub(crate) enum DrillCommand {
     /// It needs no spec, and touches no existing platform. Give Hetzner's API with --endpoint, and
     /// the project's token in `HCLOUD_TOKEN`. Without --endpoint, it runs in the lab.
     NewProject(NewProjectArgs),
+}
+
+/// Arguments of `drill all`.
+#[derive(Debug, Args)]
+pub(crate) struct AllArgs {
+    /// Only list the cases
+    #[arg(long)]
+    pub(crate) dry_run: bool,
+    /// Do not ask
+    #[arg(long)]
+    pub(crate) yes: bool,
+    /// Run only the cases whose names begin like this
+    #[arg(long, value_name = "CASE", value_delimiter = ',')]
+    pub(crate) only: Vec<String>,
+    /// Application that visitors ask for; default: the first with a route and a database
+    #[arg(long, value_parser = AppName::from_str)]
+    pub(crate) app: Option<AppName>,
+    /// Allow pauses of this length where the computed time is shorter; the report says so
+    #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u32).range(1..=3600))]
+    pub(crate) rto_limit: Option<u32>,
+    /// Directory for the reports
+    #[arg(long, default_value = DIRECTORY)]
+    pub(crate) evidence: Utf8PathBuf,
+    /// Print the report as JSON
+    #[arg(long, conflicts_with = "dry_run")]
+    pub(crate) json: bool,
 }
 
 /// The limit of a drill that sends requests.
@@ -188,7 +221,7 @@ pub(crate) struct RunOptions {
     #[arg(long, value_name = "SECONDS")]
     pub(crate) rto_limit: Option<f64>,
     /// Directory for the reports
-    #[arg(long, default_value = "evidence")]
+    #[arg(long, default_value = DIRECTORY)]
     pub(crate) evidence: Utf8PathBuf,
     /// Print the report as JSON
     #[arg(long)]
@@ -198,9 +231,9 @@ pub(crate) struct RunOptions {
 /// Arguments of `drill power-loss`.
 #[derive(Debug, Args)]
 pub(crate) struct PowerLossArgs {
-    /// Server to switch off: `primary` or a node's name
-    #[arg(long, default_value = "primary", value_parser = parse_target)]
-    pub(crate) target: Target,
+    /// Servers to switch off at once: `primary` or nodes' names, separated by commas
+    #[arg(long, default_value = "primary", value_delimiter = ',', value_parser = parse_target)]
+    pub(crate) target: Vec<Target>,
     /// Block the servers' access to Hetzner's API meanwhile; lab only
     #[arg(long)]
     pub(crate) without_api: bool,
@@ -234,10 +267,10 @@ pub(crate) struct ProcessKillArgs {
 /// Arguments of `drill partition`.
 #[derive(Debug, Args)]
 pub(crate) struct PartitionArgs {
-    /// Site to cut off; default: the primary's, from all others
-    #[arg(long, value_name = "SITE", requires = "to", value_parser = SiteName::from_str)]
+    /// Site to cut off; default: the primary's
+    #[arg(long, value_name = "SITE", value_parser = SiteName::from_str)]
     pub(crate) from: Option<SiteName>,
-    /// Site on the other side
+    /// Site on the other side; default: all others
     #[arg(long, value_name = "SITE", requires = "from", value_parser = SiteName::from_str)]
     pub(crate) to: Option<SiteName>,
     #[command(flatten)]
@@ -260,7 +293,7 @@ impl DrillCommand {
     pub(crate) fn asked(&self) -> Option<(Asked, &RunOptions)> {
         let (fault, without_api, options) = match self {
             Self::PowerLoss(PowerLossArgs { target, without_api, options }) => {
-                (Fault::PowerLoss { target: target.clone() }, *without_api, options)
+                (Fault::PowerLoss { targets: target.clone() }, *without_api, options)
             }
             Self::SiteLoss(SiteLossArgs { site, without_api, options }) => {
                 (Fault::SiteLoss { site: site.clone() }, *without_api, options)
@@ -271,9 +304,11 @@ impl DrillCommand {
             Self::Freeze(options) => (Fault::Freeze, false, options),
             Self::DeadHost(options) => (Fault::DeadHost, false, options),
             Self::Switchover(options) => (Fault::Switchover, false, options),
-            Self::Partition(PartitionArgs { from, to, options }) => {
-                (Fault::Partition { sites: from.clone().zip(to.clone()) }, false, options)
-            }
+            Self::Partition(PartitionArgs { from, to, options }) => (
+                Fault::Partition { sites: from.clone().map(|it| (it, to.clone())) },
+                false,
+                options,
+            ),
             _ => return None,
         };
 
@@ -318,6 +353,8 @@ mod tests {
             "dead-host --runs 1",
             "switchover --runs 20",
             "partition --from west --to east --runs 1",
+            "partition --from west --runs 1",
+            "power-loss --target primary,app-1 --runs 1",
             "partition --runs 1",
         ] {
             assert_eq!(repeated(words).as_deref(), Ok(words));

@@ -80,7 +80,7 @@ async fn cut(
 
     let target = Target::Node(NodeName::new(server).or_exit(Exit::Usage)?);
     let asked = Asked {
-        fault: Fault::PowerLoss { target },
+        fault: Fault::PowerLoss { targets: vec![target] },
         without_api: false,
         runs: 1,
         rto_limit: None,
@@ -213,7 +213,7 @@ fn events_of(report: &DrillReport) -> Vec<Event> {
 fn end_of(report: &DrillReport, dir: &Utf8Path) -> End {
     let measured = report.runs.first().and_then(|run| run.measured.as_ref());
     // If the picture cannot be read, the page does not show it.
-    let picture = files::read_text(&dir.join("timeline.svg")).ok().flatten();
+    let picture = files::read_text(&dir.join("case-01.svg")).ok().flatten();
     End {
         passed: report.verdict.passed,
         reasons: report.verdict.reasons.clone(),

@@ -22,7 +22,7 @@ fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
     place.put("token", &"x".repeat(64));
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("endpoint = \"lab\"", "endpoint = \"http://127.0.0.1:1/v1\"");
-    for drill in [&["freeze"][..], &["partition"], &["power-loss", "--without-api"]] {
+    for drill in [&["freeze"][..], &["dead-host"], &["power-loss", "--without-api"]] {
         let refused = place.ennead(&[&["drill"], drill].concat()).fails_with(Exit::Usage);
         refused.expect_error("in the lab only").expect_hint("endpoint = \"lab\"");
     }
@@ -140,4 +140,15 @@ fn an_unreachable_endpoint_is_named() {
     let mut command = place.command(&["--endpoint", "http://127.0.0.1:9/v1", "plan"]);
     let answer: Answer = command.env("HCLOUD_TOKEN", "x".repeat(64)).output().unwrap().into();
     answer.fails_with(Exit::Usage).expect_error("http://127.0.0.1:9/v1");
+}
+
+#[test]
+fn the_cases_of_drill_all_are_listed_without_a_cloud() {
+    let place = Place::new("cli", preset("default"));
+    let listed = place.run("drill all --dry-run --only site,restore").succeeds();
+    let listed = listed.prints("site:hil  writes may stop for 27 s").prints("restore");
+    assert!(!listed.out.contains("pair:"), "{listed:?}");
+
+    let refused = place.run("drill all --dry-run --only site:ash").fails_with(Exit::Usage);
+    refused.expect_error("no case begins with").expect_hint("--dry-run");
 }

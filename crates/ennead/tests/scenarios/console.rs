@@ -75,10 +75,11 @@ impl TestLab {
         let evidence = drills.map(|drill| drill.unwrap().path()).max().unwrap();
         let report = std::fs::read(evidence.join("report.json")).unwrap();
         let report: Value = serde_json::from_slice(&report).unwrap();
+        let report = &report["cases"][0]["writes"];
         assert_eq!(report["lost"], 0, "{}", evidence.display());
         assert!(report["acknowledged"].as_u64().unwrap() > 0, "{}", evidence.display());
 
-        for file in ["report.md", "timeline.svg"] {
+        for file in ["report.html", "case-01.svg"] {
             let size = std::fs::metadata(evidence.join(file)).unwrap().len();
             assert!(size > 100, "{file} has {size} bytes");
         }

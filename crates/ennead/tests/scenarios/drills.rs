@@ -35,7 +35,7 @@ pub(super) fn checks() -> Checks {
             let report = drill().json();
             let path = format!("{}/report.json", report["evidence"].as_str().unwrap());
             let report: Value = serde_json::from_str(&lab.place.get(&path)).unwrap();
-            assert_eq!(report["runs"][0]["primary_before"], AWAY);
+            assert_eq!(report["cases"][0]["run"]["primary_before"], AWAY);
         },
     );
     // This seed freezes a HAProxy, and then cuts power during a backup.

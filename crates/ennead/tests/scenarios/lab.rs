@@ -127,7 +127,24 @@ impl TestLab {
         let arguments: Vec<&str> = ["drill"].into_iter().chain(arguments.split(' ')).collect();
         let answer = self.place.ennead(&arguments);
         print!("{}{}", answer.err, answer.out);
-        answer.succeeds()
+        let answer = answer.succeeds();
+        // `./test` records this line.
+        println!("longest pause: {:.1}", self.longest_pause_s());
+        answer
+    }
+
+    /// Returns the longest pause of a client in the newest evidence, which every drill must write.
+    fn longest_pause_s(&self) -> f64 {
+        let all = std::fs::read_dir(self.place.path().join("evidence")).unwrap();
+        let newest = all.map(|it| it.unwrap().path()).max().unwrap();
+        let report = std::fs::read(newest.join("report.json")).unwrap();
+        let report: Value = serde_json::from_slice(&report).unwrap();
+        assert_ne!(report["verdict"], "failed", "{}", newest.display());
+
+        let cases = report["cases"].as_array().unwrap().iter();
+        let pauses =
+            cases.flat_map(|case| ["writes", "visitors"].map(|it| case[it]["pause_s"].as_f64()));
+        pauses.flatten().fold(0.0, f64::max)
     }
 
     /// Runs `up` once, which must end with a healthy platform.

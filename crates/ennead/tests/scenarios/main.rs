@@ -15,6 +15,7 @@
 #[path = "../support/mod.rs"]
 mod support;
 
+mod acceptance;
 mod availability;
 mod backups;
 mod bucket;
@@ -113,6 +114,7 @@ const SCENARIOS: &[Scenario] = &[
     ("web", web::checks),
     ("monitoring", monitoring::checks),
     ("on-call", on_call::checks),
+    ("acceptance", acceptance::checks),
     ("first-run", first_run::checks),
     ("harm", harm::checks),
     ("laptop", laptop::checks),

@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 pub use self::fault::Gray;
 use super::apps::{app_with_users, wait_for_spread};
 use super::writer::Writer;
+use crate::evidence::{self, Case, Limit};
 use crate::frame::{audited, healthy, require_permission, reset_guards, stopped};
 use crate::steady::{POSTGRES, probe_node};
 use crate::traffic::addresses::Addresses;
@@ -55,6 +56,20 @@ pub struct Row {
     pub reasons: Vec<String>,
 }
 
+impl Row {
+    /// Adds all but the writes to the fault's evidence.
+    fn complete(&self, case: &mut Case, limit: Duration) {
+        if let Some(node) = &self.node {
+            case.title = format!("{} on {node}", self.fault);
+        }
+        if let Some(impact) = &self.impact {
+            case.add_visitors(impact, Duration::ZERO, Limit::fixed(limit));
+        }
+        case.details.extend(self.alert.iter().map(|alert| format!("the alert {alert} fired")));
+        self.reasons.iter().for_each(|reason| case.fail(reason));
+    }
+}
+
 struct Trial<'a> {
     session: &'a Session,
     app: &'a App,
@@ -76,7 +91,7 @@ pub async fn run(
             .hint("set `endpoint = \"lab\"` in a copy of the spec"));
     }
     let faults = faults(&session.spec().fleet, options)?;
-    let app = app_with_users(&session, options.app)?;
+    let app = app_with_users(session.spec(), options.app)?;
 
     healthy(&session).await?;
     require_routes(&session).await?;
@@ -85,20 +100,25 @@ pub async fn run(
     let trial = Trial { session: &session, app, node: options.node, limit, cancel };
 
     let rehearsal = async {
-        let (mut rows, mut is_healthy) = (Vec::new(), true);
+        let (mut rows, mut cases, mut is_healthy) = (Vec::new(), Vec::new(), true);
         for fault in faults {
             let mut row = Row { fault: fault.name(), ..Row::default() };
+            let mut case = Case::new(fault.name().to_owned(), fault.name().to_owned());
             if !is_healthy || trial.cancel.is_cancelled() {
                 row.reasons.push("not run".to_owned());
-            } else if let Err(error) =
-                Box::pin(trial.measure(fault, &mut row, &mut is_healthy)).await
-            {
-                row.reasons.push(error.message);
+                case.leave_unproven("an earlier fault has ended the drill");
+            } else {
+                let measured =
+                    Box::pin(trial.measure(fault, &mut row, &mut case, &mut is_healthy)).await;
+                row.reasons.extend(measured.err().map(|error| error.message));
+                row.complete(&mut case, limit);
             }
             rows.push(row);
+            cases.push(case);
         }
 
         show(&rows);
+        evidence::keep(&session, &options.drill, cases);
         reset_guards(&session).await.map(|()| rows.iter().all(|row| row.reasons.is_empty()))
     };
     audited(&session, &options.drill, Box::pin(rehearsal)).await
@@ -135,6 +155,7 @@ impl Trial<'_> {
         &self,
         fault: Gray,
         row: &mut Row,
+        case: &mut Case,
         is_healthy: &mut bool,
     ) -> Result<(), CommandError> {
         let session = self.session;
@@ -172,7 +193,10 @@ impl Trial<'_> {
         let healed = healthy(session).await;
         *is_healthy = healed.is_ok();
         match writer.check().await {
-            Ok(writes) => row.reasons.extend(judge(row.writes.insert(writes), self.limit)),
+            Ok((writes, history)) => {
+                case.add_writes(&writes, history, Limit::fixed(self.limit));
+                row.reasons.extend(judge(row.writes.insert(writes), self.limit));
+            }
             Err(why) => row.reasons.push(why),
         }
         healed?;

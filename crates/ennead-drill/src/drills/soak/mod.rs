@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::draw::{Kind, steps};
 use crate::drills::writer::Writer;
+use crate::evidence::{self, Limit};
 use crate::frame::{audited, healthy, require_permission, reset_guards};
 use crate::steady::{primaries, probe_node};
 use crate::traffic::addresses::Addresses;
@@ -62,7 +63,7 @@ pub async fn run(
         global,
         session: &session,
         layout: layout(session.spec())?,
-        app: super::apps::app_with_users(&session, app)?,
+        app: super::apps::app_with_users(session.spec(), app)?,
         writer,
         users: Client::start(),
         cancel: cancelled_by_ctrl_c()?,
@@ -98,16 +99,18 @@ impl Soak<'_> {
         let measured = writer.check().await;
         match &measured {
             // A writer that is cut off cannot write. The other drills limit how long writes stop.
-            Ok(measured) => reasons.extend(judge(measured, Duration::MAX)),
+            Ok((measured, _)) => reasons.extend(judge(measured, Duration::MAX)),
             Err(why) => reasons.push(why.clone()),
         }
 
+        let impact = self.users.impact();
         let mut summary = Summary {
             title: format!("soak, seed {seed}"),
             passed: reasons.is_empty(),
             details: reasons,
+            impact: impact.clone(),
         };
-        if let Ok(measured) = measured {
+        if let Ok((measured, _)) = &measured {
             let (lost, acknowledged) = (measured.lost.len(), measured.acknowledged);
             summary.details.push(format!("{lost} of {acknowledged} acknowledged writes lost"));
             summary
@@ -115,10 +118,15 @@ impl Soak<'_> {
                 .push(format!("writes stopped for {} at most", seconds(measured.rto_us)));
         }
 
-        let impact = self.users.impact();
         summary.details.push(format!("{} of {} requests failed", impact.failed, impact.sent));
         summary.details.push(impact.of_visitors());
         show(&summary);
+
+        let mut case = summary.case(&SOAK);
+        if let Ok((measured, history)) = measured {
+            case.add_writes(&measured, history, Limit::NONE);
+        }
+        evidence::keep(self.session, &SOAK, vec![case]);
         Ok(summary.passed)
     }
 

@@ -72,11 +72,7 @@ async fn faults_that_need_a_lab_are_refused_elsewhere() {
     platform.world.lock().unwrap().real = true;
     let cancel = tokio_util::sync::CancellationToken::new();
 
-    for (fault, without_api) in [
-        (Fault::Freeze, false),
-        (Fault::Partition { sites: None }, false),
-        (cut(Target::Primary), true),
-    ] {
+    for (fault, without_api) in [(Fault::Freeze, false), (cut(Target::Primary), true)] {
         let options = DrillOptions { fault, without_api, ..options() };
         let refused = rehearse(&platform, &info_of(&platform), &options, &|_| {}, &cancel).await;
         assert!(matches!(refused, Err(DrillError::OnlyInLab { .. })), "{refused:?}");

@@ -11,7 +11,7 @@ use camino::Utf8Path;
 use tokio_util::sync::CancellationToken;
 
 use super::{DrillError, Progress, rehearse};
-use crate::evidence;
+use crate::evidence::Evidence;
 use crate::fault::{Fault, Target};
 use crate::mark::MarkKind;
 use crate::platform_info::{DrillOptions, Timing};
@@ -19,7 +19,7 @@ use crate::report::DrillReport;
 use crate::testing::{FakePlatform, info_of, name};
 
 fn cut(target: Target) -> Fault {
-    Fault::PowerLoss { target }
+    Fault::PowerLoss { targets: vec![target] }
 }
 
 fn options() -> DrillOptions {
@@ -34,7 +34,7 @@ fn options() -> DrillOptions {
         pause: Duration::from_millis(20),
         platform_pause: Duration::from_millis(20),
     };
-    let fault = Fault::PowerLoss { target: Target::Primary };
+    let fault = cut(Target::Primary);
     DrillOptions { rto_limit: Duration::from_secs(2), timing, ..DrillOptions::of(fault) }
 }
 
@@ -49,7 +49,11 @@ async fn drill(platform: &FakePlatform, options: &DrillOptions) -> DrillReport {
 /// Writes the evidence, which must also work for a run that failed or was interrupted.
 fn write_evidence(report: &DrillReport) {
     let base = tempfile::tempdir().unwrap();
-    evidence::write(Utf8Path::from_path(base.path()).unwrap(), report).unwrap();
+    let mut evidence = Evidence::default();
+    evidence.add_runs(report, Duration::from_secs(2));
+    let dir = evidence.write(Utf8Path::from_path(base.path()).unwrap()).unwrap();
+    let page = ennead_host::files::read_text(&dir.join("report.html")).unwrap().unwrap();
+    assert_eq!(page.contains("<h1>Passed"), report.verdict.passed, "{:?}", report.verdict);
 }
 
 #[tokio::test]

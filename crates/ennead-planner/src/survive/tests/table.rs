@@ -128,7 +128,7 @@ fn a_replica_that_every_commit_waits_for_stalls_them() {
     let settled = maintain(&layout, 1).writes;
     assert_eq!(
         (settled.outcome, settled.why),
-        (Outcome::UpAfter { seconds: 3 }, Reason::Switchover(1))
+        (Outcome::UpAfter { seconds: 8 }, Reason::Switchover(1))
     );
 }
 

@@ -21,7 +21,7 @@ pub(super) fn print(survival: &Survival) {
         ui::line("This layout recovers by itself, and loses no acknowledged write, from:");
         for it in kept {
             let name = ui::paint(&it.promise.to_string(), Tone::Good);
-            ui::line(format!("  {:<32} {name}", failure(&it.promise)));
+            ui::line(format!("  {:<32} {name}", it.promise.failure()));
         }
         ui::line("");
     }
@@ -73,17 +73,6 @@ fn worth_saying(survival: &Survival) -> Vec<&Kept> {
     let mut chosen: Vec<&Kept> = all.iter().filter(says_something).collect();
     chosen.sort_by_key(|it| &it.promise);
     chosen
-}
-
-fn failure(promise: &Promise) -> String {
-    match promise {
-        Promise::AnyOneServer => "the loss of any server".to_owned(),
-        Promise::AnyTwoServers => "the loss of any two at once".to_owned(),
-        Promise::AnySite => "the loss of any site".to_owned(),
-        Promise::Site(site) => format!("the loss of site {site}"),
-        Promise::Partition => "a partition into two sides".to_owned(),
-        Promise::Maintenance => "maintenance of each server".to_owned(),
-    }
 }
 
 fn table(matrix: &Matrix) {

@@ -34,14 +34,10 @@ fn print(outcome: &Outcome<'_>, args: &LoadArgs) {
 }
 
 fn show(passed: bool, wanted: u32, answers: &Answers, cost: &Cost) {
-    let Answers { sent, failed, status, rate, p50_ms, p99_ms, longest_ms } = answers;
     ui::line(format!("{} {}", if passed { "PASS" } else { "FAIL" }, LOAD.name));
-    ui::line(format!(
-        "  {rate:.0} of {wanted} requests a minute; p50 {p50_ms:.1} ms, p99 {p99_ms:.1} ms, longest {longest_ms:.1} ms"
-    ));
-    let status =
-        status.map(|status| format!(", the first with status {status}")).unwrap_or_default();
-    ui::line(format!("  {failed} of {sent} requests failed{status}"));
+    for line in answers.describe(wanted) {
+        ui::line(format!("  {line}"));
+    }
 
     ui::line("  CPU time for one request:");
     for (part, micros) in &cost.parts_us {

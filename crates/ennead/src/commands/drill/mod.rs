@@ -1,5 +1,6 @@
 //! `ennead drill`: rehearses failures and measures them.
 
+mod all;
 mod database;
 mod gray;
 mod load;
@@ -7,7 +8,7 @@ mod load;
 use ennead_drill::drills::apps::{self, Scenario};
 use ennead_drill::drills::{cache, control, entry, soak, update};
 use ennead_drill::{
-    APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS,
+    ALL, APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS,
     SITE_ENTRY_LOSS, Summary, list,
 };
 use ennead_platform::Global;
@@ -25,6 +26,7 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
 
     match command {
         DrillCommand::List { json } => Ok(show_list(*json)),
+        DrillCommand::All(args) => Box::pin(all::run(global, args)).await,
         DrillCommand::CacheNodeLoss { target, limit } => {
             cache::run(global, &limit.apply_to(CACHE_NODE_LOSS), target.as_ref(), show).await
         }
@@ -75,7 +77,9 @@ fn show_list(json: bool) -> Exit {
     }
 
     let row = |drill: &Drill| {
-        vec![drill.name.into(), format!("{} s", drill.rto_limit_s).into(), drill.proves.into()]
+        let limit =
+            if *drill == ALL { "computed".to_owned() } else { format!("{} s", drill.rto_limit_s) };
+        vec![drill.name.into(), limit.into(), drill.proves.into()]
     };
     ui::table(&["DRILL", "LIMIT", "PROVES"], list().iter().map(row).collect());
     Exit::Done

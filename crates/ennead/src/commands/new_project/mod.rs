@@ -10,6 +10,7 @@ mod visitor;
 
 use std::time::Duration;
 
+use ennead_drill::cancelled_by_any_signal;
 use ennead_host::clock::{Stopwatch, wait_until};
 use ennead_model::Severity;
 use ennead_planner::check::has_errors;
@@ -19,7 +20,6 @@ use ennead_platform::operation::confirm;
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::{Session, check_cloud, check_spec_live};
 use ennead_platform::{Global, findings, prices};
-use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
 
@@ -27,7 +27,7 @@ use self::platform::Platform;
 use self::report::{Ending, Report};
 use self::steps::{STEPS, Step};
 use crate::cli::new_project::NewProjectArgs;
-use crate::error::{CommandError, OrExit as _};
+use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui;
 
@@ -46,7 +46,7 @@ pub(crate) async fn run(global: &Global, args: &NewProjectArgs) -> Result<Exit, 
         return Err(error);
     }
 
-    let interrupted = cancelled_by_any_signal()?;
+    let interrupted = cancelled_by_any_signal("the platform is deleted first")?;
     let down = format!("ennead --spec {} down", platform.global.spec);
     ui::say(format!("If this process is killed, `{down}` deletes the platform."));
     for step in STEPS {
@@ -155,20 +155,4 @@ async fn delete(platform: &Platform, report: &mut Report<'_>) -> bool {
 async fn count_objects(platform: &Platform) -> Result<usize, CommandError> {
     let session = Session::open_to_delete(&platform.global).await?;
     Ok(down_plan(&platform.name, &session.observe_cloud().await?).steps.len())
-}
-
-/// Returns a token that Ctrl-C, a closed terminal and `kill` cancel. The process keeps running
-/// after these signals, so that it can delete its servers.
-fn cancelled_by_any_signal() -> Result<CancellationToken, CommandError> {
-    let token = CancellationToken::new();
-    for kind in [SignalKind::interrupt(), SignalKind::hangup(), SignalKind::terminate()] {
-        let (mut signals, token) = (signal(kind).or_exit(Exit::Internal)?, token.clone());
-        tokio::spawn(async move {
-            while signals.recv().await.is_some() {
-                ui::say("Stopping; the platform is deleted first.");
-                token.cancel();
-            }
-        });
-    }
-    Ok(token)
 }
