@@ -80,7 +80,7 @@ fn attack(lab: &TestLab) {
         let writer = scope.spawn(|| write_inside(lab, &stop));
         let stop = Stop(&stop);
         while begun.elapsed() < DURATION {
-            // Each command logs in anew, and the second does not retry.
+            // Each command opens a new SSH connection.
             lab.run("backup create --full").succeeds();
             let tracked = lab.on_ok(&primary, "conntrack -L 2> /dev/null");
             assert!(
