@@ -91,7 +91,11 @@ async fn remove(names: &LabNames, lab: &str, state: &Utf8Path) -> Result<(), Cau
     cgroup::restore_root()?;
 
     if has_dir {
+        let points = mounts::mounts_below(state)?;
         mounts::unmount_below(state)?;
+        for point in &points {
+            mounts::unmount_copies(point)?;
+        }
         loops::release(state).await?;
         let state = state.to_owned();
         let removed = tokio::task::spawn_blocking(move || files::remove_all(&state)).await;

@@ -160,5 +160,7 @@ async fn stop(place: &LabPlace) -> Result<(), Cause> {
         nspawn::kill(container).await?;
     }
     nspawn::clear(&server, &names.server(SERVER), &names.server_cgroup(SERVER)).await?;
+    // A copy of the overlay would keep the disk in use.
+    mounts::unmount_copies(&server.root().join("usr"))?;
     own_disk::unmount(&server).await
 }

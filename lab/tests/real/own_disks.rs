@@ -3,11 +3,15 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot continue fails")]
 
 use std::process::Stdio;
+use std::time::Duration;
 
+use camino::Utf8Path;
 use tokio::io::AsyncReadExt as _;
 
 use crate::support::{TestLab, count};
+use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host as _, LocalHost, files};
+use ennead_lab::doctor;
 use ennead_lab::lifecycle::census;
 use ennead_lab::world::{
     Disks as _, Harm, Harmful as _, RealWorld, ServerSeed, ServerSize, World as _,
@@ -44,6 +48,41 @@ async fn mounts_and_loops(lab: &TestLab) -> (usize, usize) {
     (count(&census, "mounts"), count(&census, "loops"))
 }
 
+/// Starts a process that keeps a private copy of all mounts until it is dropped.
+async fn copy_all_mounts() -> tokio::process::Child {
+    #[expect(clippy::disallowed_methods, reason = "it has to run beside the test")]
+    let mut bystander = tokio::process::Command::new("unshare")
+        .args(["--mount", "sh", "-c", "echo; exec cat"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()
+        .unwrap();
+    bystander.stdout.as_mut().unwrap().read_u8().await.unwrap();
+    bystander
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_doctor_removes_its_server_although_another_process_has_copied_its_mounts() {
+    let labs = tempfile::tempdir_in("/var/tmp").unwrap();
+    let labs: &Utf8Path = labs.path().try_into().unwrap();
+    if let Some(check) = doctor::missing(labs, true).await {
+        panic!("NOT RUN: the lab needs {}: {}", check.name, check.fix);
+    }
+
+    let overlay = format!(" {labs}/.ennead-doctor/servers/1/root/usr ");
+    let is_mounted = || async {
+        let table = files::read_text("/proc/self/mountinfo".into()).unwrap().unwrap();
+        table.contains(&overlay).then_some(()).ok_or("the overlay is not mounted".to_owned())
+    };
+    let bystander = async {
+        wait_until(Duration::from_mins(5), Duration::from_millis(1), is_mounted).await.unwrap();
+        copy_all_mounts().await
+    };
+    let (_bystander, missing) = tokio::join!(bystander, doctor::missing(labs, true));
+    assert_eq!(missing.map(|check| check.name), None);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_has_the_size_of_its_type_and_exists_as_long_as_its_server() {
     TestLab::run("test-own-disk", 246, |lab| async move {
@@ -63,17 +102,7 @@ async fn a_disk_has_the_size_of_its_type_and_exists_as_long_as_its_server() {
         let world = lab.open().await;
         assert_eq!(world.running().await.unwrap(), [1]);
 
-        // Another process on this machine has a private copy of all mounts.
-        #[expect(clippy::disallowed_methods, reason = "it has to run beside the test")]
-        let mut bystander = tokio::process::Command::new("unshare")
-            .args(["--mount", "sh", "-c", "echo; exec cat"])
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .kill_on_drop(true)
-            .spawn()
-            .unwrap();
-        bystander.stdout.as_mut().unwrap().read_u8().await.unwrap();
-
+        let bystander = copy_all_mounts().await;
         world.power_off(1).await.unwrap();
         drop(bystander);
         assert_eq!(mounts_and_loops(&lab).await, (0, 0));
