@@ -53,14 +53,17 @@ pub(super) fn checks() -> Checks {
     });
 
     checks.run("a replica that hangs is restarted", crm::freeze_a_replica);
-    checks.run("the primary's server is lost", losses::lose_the_primary);
-    checks.run("a worker is lost", |lab| losses::lose(lab, &["crm-app-ash-1"]));
-    // Of the three, only this one has a part in both etcd clusters, the backups and the images.
-    checks.run("a server of the services is lost", |lab| losses::lose(lab, &["crm-svc-ash-1"]));
-    checks.run("both control servers of Ashburn are lost", losses::lose_the_worst_pair);
-    checks.run("both workers of Ashburn are lost", |lab| losses::lose(lab, &WORKERS[..2]));
-    checks.run("Hillsboro is lost with the primary", losses::lose_hillsboro);
-    checks.run("the link between the sites is lost", losses::cut_the_link);
+    checks.run("the replicas of two lost workers run on the third", losses::lose_two_workers);
+    checks.around_drill(
+        "Hillsboro is lost, and both control servers of Ashburn",
+        "all --yes --rto-limit 300 --only site:hil,pair:crm-ctrl-ash",
+        losses::write_during,
+    );
+    checks.around_drill(
+        "every promise is proven",
+        "all --yes --rto-limit 300",
+        losses::write_during,
+    );
 
     checks.run("each critical alert arrives once", |lab| alerts::expect_each_once(lab, None));
     checks.run("each critical alert arrives once while a Prometheus is lost", |lab| {

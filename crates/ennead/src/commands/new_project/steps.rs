@@ -27,7 +27,7 @@ impl Step {
             Self::Build => "build the platform",
             Self::Deploy => "deploy an application",
             Self::Certificate => "get its certificate",
-            Self::PowerLoss => "cut power to the primary",
+            Self::PowerLoss => "cut power to servers",
             Self::Restore => "restore a dropped table",
             Self::Replace => "replace a database node",
         }
@@ -75,11 +75,19 @@ async fn deploy(platform: &Platform, report: &mut Report<'_>) -> StepResult {
 }
 
 async fn power_loss(report: &mut Report<'_>) -> StepResult {
-    // This step measures the time, so the limit only catches a failover that never happens.
-    let drill = report.run_ok(&["drill", "power-loss", "--rto-limit", "120", "--json"]).await?;
+    // This step measures the times, so the limit only catches a failover that never happens.
+    let words = ["drill", "all", "--yes", "--only", "server", "--rto-limit", "300", "--json"];
+    let drill = report.run_ok(&words).await?;
     let drill: Value = serde_json::from_str(&drill).map_err(|error| error.to_string())?;
-    let stopped_s = drill["rto_s"]["max"].as_f64().unwrap_or(f64::NAN);
-    Ok(format!("writes stopped for {stopped_s:.1} s, and none was lost"))
+
+    let longest_s = |client: &str| {
+        let cases = drill["cases"].as_array().into_iter().flatten();
+        cases.filter_map(|case| case[client]["pause_s"].as_f64()).fold(0.0, f64::max)
+    };
+    let (writes_s, visitors_s) = (longest_s("writes"), longest_s("visitors"));
+    Ok(format!(
+        "no write was lost; writes stopped for {writes_s:.1} s, visits for {visitors_s:.1} s"
+    ))
 }
 
 async fn restore(platform: &Platform, report: &mut Report<'_>) -> StepResult {
