@@ -272,8 +272,12 @@ fn primary_row(canvas: &mut Canvas, axis: &Axis, run: &RunReport, y: f64) {
     let timeline = |(_, number): &(u64, u32)| format!(" · timeline {number}");
     let first = format!("{before}{}", run.timelines.first().map(timeline).unwrap_or_default());
 
-    let gap = run.measured.as_ref().map(|measured| (measured.gap_start_us, measured.gap_end_us));
-    match (gap, &run.primary_after) {
+    // A later pause may be longer than that of the failover.
+    let seen_us = run.at_us(MarkKind::NewPrimary).unwrap_or(0);
+    let gaps = run.history.acks.windows(2).map(|pair| (pair[0].at_us, pair[1].at_us));
+    let failover = gaps.filter(|it| it.0 < seen_us).max_by_key(|(start, end)| end.abs_diff(*start));
+    let longest = run.measured.as_ref().map(|it| (it.gap_start_us, it.gap_end_us));
+    match (longest.map(|longest| failover.unwrap_or(longest)), &run.primary_after) {
         (Some((start, end)), Some(after)) if after != before => {
             segment(canvas, axis, y, "one", (axis.from, micros_f64(start)), &first);
             let last = run.timelines.last().map(timeline).unwrap_or_default();
