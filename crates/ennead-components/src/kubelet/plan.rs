@@ -306,10 +306,12 @@ fn install_apparmor() -> NodeAction {
     }
 }
 
-/// Restarts kubelet if the API does not know the node, as after a rebuild of the control plane:
-/// kubelet registers only when it starts.
+/// Restarts the API's clients if it does not know the node, as after a rebuild of the control
+/// plane. They would keep waiting for changes after the old store's last revision. kubelet
+/// registers only when it starts, and comes last because that ends the condition.
 fn register_again(node: &Node) -> NodeAction {
-    let restart = "! systemctl --quiet is-active kubelet || systemctl restart kubelet";
+    let restart = "for unit in kube-proxy kube-dns kubelet; do \
+                   ! systemctl --quiet is-active $unit || systemctl restart $unit || exit; done";
     NodeAction::Command {
         argv: ["sh", "-c", restart].map(str::to_owned).to_vec(),
         stdin: None,
