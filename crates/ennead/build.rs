@@ -26,6 +26,10 @@ fn main() -> io::Result<()> {
         }
     }
     println!("cargo::rustc-env=ENNEAD_SOURCE={digest:016x}");
+    println!(
+        "cargo::rustc-env=ENNEAD_OPT_LEVEL={}",
+        std::env::var("OPT_LEVEL").unwrap_or_default()
+    );
     Ok(())
 }
 

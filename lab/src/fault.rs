@@ -60,6 +60,19 @@ pub enum Fault {
         #[arg(long)]
         ms: u64,
     },
+    /// Delay each request to a bucket
+    SlowBuckets {
+        /// Delay in milliseconds
+        #[arg(long)]
+        ms: u64,
+    },
+    /// Answer requests to buckets with 503 SlowDown
+    BusyBuckets {
+        /// Refuse only one request in this many
+        #[arg(long, value_name = "N", default_value_t = 1)]
+        #[serde(default = "once")]
+        one_in: u32,
+    },
     /// Do not answer requests from servers
     Unreachable,
     /// Make a server type unavailable in a location
@@ -235,6 +248,19 @@ impl Faults {
         Duration::from_millis(delays.sum())
     }
 
+    /// Returns how long the request to a bucket with this number waits, and whether it is refused.
+    pub fn bucket_request(&self, number: u64) -> (Duration, bool) {
+        let (mut delay, mut is_refused) = (Duration::ZERO, false);
+        for order in &self.orders {
+            match order.fault {
+                Fault::SlowBuckets { ms } => delay += Duration::from_millis(ms),
+                Fault::BusyBuckets { one_in } => is_refused |= number.is_multiple_of(one_in.into()),
+                _ => {}
+            }
+        }
+        (delay, is_refused)
+    }
+
     /// Returns whether servers cannot reach the API.
     pub fn hides_api(&self) -> bool {
         self.orders.iter().any(|order| order.fault == Fault::Unreachable)
@@ -256,6 +282,8 @@ impl Faults {
             Fault::LoseResponse { on } | Fault::Refuse { on, .. } => on.times > 0,
             Fault::FailAction { times, .. } => *times > 0,
             Fault::SlowDns { .. }
+            | Fault::SlowBuckets { .. }
+            | Fault::BusyBuckets { .. }
             | Fault::HoldActions { .. }
             | Fault::SoldOut { .. }
             | Fault::Unreachable => true,

@@ -36,6 +36,10 @@ type Row = (&'static str, u64, u64);
 /// Estimate for all other actions: most of them end within a few polls, half a second apart.
 const OTHERS: (u64, u64) = (1, 5);
 
+/// Changes of DNS records: 30 real ones took 2 to 17 s, and half of them at most 4 s. Source:
+/// dns-lexicon's recordings of January 2026.
+const RECORDS: (u64, u64) = (2, 17);
+
 const TIMES: &[Row] = &[
     // 2.2 s without a start, according to the output of the official command line in a user's
     // report of 2025-07. The official Ansible collection expects 60 to 90 s, including everything
@@ -64,9 +68,13 @@ impl Pace {
         }
 
         let row = TIMES.iter().find(|(name, ..)| *name == command);
-        let (min, max) = row.map_or(OTHERS, |(_, min, max)| (*min, *max));
+        let (mut min, mut max) = row.map_or(OTHERS, |(_, min, max)| (*min, *max));
         // Knuth's multiplier spreads consecutive ids.
-        let share = action.wrapping_mul(2_654_435_761) % 1000;
+        let mut share = action.wrapping_mul(2_654_435_761) % 1000;
+        if command.contains("_rrset") {
+            // The cube puts the median at an eighth of the range.
+            ((min, max), share) = (RECORDS, share.pow(3) / 1_000_000);
+        }
         Duration::from_millis(min * 1000 + (max - min) * share)
     }
 }

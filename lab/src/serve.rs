@@ -147,6 +147,10 @@ pub async fn serve(
     let engine = Engine::start(world, store, EngineOptions { rules, pace: options.pace }).await;
     let engine = engine.map_err(ServeError::Engine)?;
 
+    if let Some(s3) = &options.s3 {
+        s3.obey(&engine);
+    }
+
     let gate = Arc::new(Gate::new(options.requests_per_hour));
     let handler = Arc::new(Handler {
         engine: Arc::clone(&engine),

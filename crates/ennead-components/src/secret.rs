@@ -5,7 +5,8 @@ use std::fmt;
 use ennead_model::AppName;
 use serde::{Deserialize, Serialize};
 
-/// A secret. If it does not exist yet, ennead creates it with a random value.
+/// A secret. If it does not exist yet, ennead creates it: unset if another service issues it, and
+/// otherwise with a random value.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SecretRequest {
     /// Its name, unique in the platform, for example `patroni-rest`.
@@ -29,9 +30,11 @@ impl SecretRequest {
 pub enum SecretKind {
     /// ennead chooses it, for this purpose.
     Generated(String),
-    /// Another service issues it, for this purpose. The operator has to replace the random value.
+    /// Another service issues it, for this purpose. The operator has to set it.
     /// It is a part of a longer text, such as a URL.
     Issued(String),
+    /// A part of a longer value of applications, such as a URL. It is random until it is set.
+    InValue,
     /// The password of the mail server for alerts, which Alertmanager reads from a file of its own.
     MailPassword,
     /// The secret part of a bucket's key. Its provider issues it, perhaps in Base64.
@@ -45,11 +48,19 @@ pub enum SecretKind {
 const ISSUED: &str = "; to be set by you";
 const ANY_VALUE: &str = "; random until set";
 
+impl SecretKind {
+    /// Returns whether another service issues it, so that no value of ennead's own can work.
+    pub fn is_issued(&self) -> bool {
+        matches!(self, Self::Issued(_) | Self::MailPassword | Self::BucketKey)
+    }
+}
+
 impl fmt::Display for SecretKind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Generated(purpose) => f.write_str(purpose),
             Self::Issued(purpose) => write!(f, "{purpose}{ISSUED}"),
+            Self::InValue => write!(f, "in values of applications{ISSUED}"),
             Self::MailPassword => {
                 write!(
                     f,
@@ -71,7 +82,7 @@ impl From<SecretKind> for String {
 
 impl From<String> for SecretKind {
     fn from(stored: String) -> Self {
-        let fixed = [Self::MailPassword, Self::BucketKey, Self::Shared];
+        let fixed = [Self::MailPassword, Self::BucketKey, Self::Shared, Self::InValue];
         let variable = || {
             let (variable, app) = stored.strip_suffix(ANY_VALUE)?.rsplit_once(" of ")?;
             Some(Self::Variable { app: app.parse().ok()?, variable: variable.to_owned() })
@@ -98,6 +109,7 @@ mod tests {
                 "password of the mail server's user, through which alerts are sent; to be set by you",
                 SecretKind::MailPassword,
             ),
+            ("in values of applications; to be set by you", SecretKind::InValue),
             ("key of slack; to be set by you", SecretKind::Issued("key of slack".to_owned())),
             ("password of shop", SecretKind::Generated("password of shop".to_owned())),
         ] {

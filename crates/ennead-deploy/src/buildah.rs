@@ -4,8 +4,7 @@ use std::path::PathBuf;
 
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, PrivateDirectory, environment, files};
-use ennead_model::App;
-use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::progress::tell_while;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use serde_json::Value;
@@ -121,6 +120,9 @@ fn sandbox(
         files::write(&path, text).or_exit(Exit::Internal)?;
     }
 
+    if job.is_for_lab {
+        files::write(&work.join("for-lab"), "").or_exit(Exit::Internal)?;
+    }
     job.secrets.write(work)?;
     let script = work.join("sandbox.sh");
     files::write(&script, include_str!("sandbox.sh")).or_exit(Exit::Internal)?;
@@ -236,36 +238,29 @@ fn short_names(command: Command, work: &Utf8Path) -> Result<Command, CommandErro
     Ok(command.env(VARIABLE, path.as_str()))
 }
 
-/// Pulls an image from another registry, and returns its local ID.
-pub(super) async fn pull(app: &App, image: &str) -> Result<String, CommandError> {
-    let host = LocalHost::new("this machine");
-    let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
+/// Returns the local ID of an image from a registry, which it asks first.
+pub(super) async fn download(image: &str) -> Result<String, CommandError> {
+    pull(image, "--policy=always").await
+}
 
-    let fetch = |image: &str, policy| {
-        // Without the transport, the name could choose an archive on this machine, whose tags would
-        // replace other images.
-        let name = format!("docker://{image}");
-        let fetch =
-            Command::new("buildah").args(["pull", "--quiet", policy]).args(platform_option());
-        short_names(fetch.arg(&name).deadline(PULL_MAX), work.path())
-    };
+/// Returns the local ID of an image, if this machine has it.
+pub(super) async fn local(image: &str) -> Option<String> {
+    pull(image, "--policy=never").await.ok()
+}
 
-    let pulling = format!("pulling {image}");
-    let error = match tell_while(&pulling, host.run_ok(&fetch(image, "--policy=always")?)).await {
-        Ok(pulled) => return Ok(pulled.stdout_text().trim().to_owned()),
-        Err(error) => error,
-    };
-
-    // Fall back to an image that was built or pulled on this machine earlier.
+/// Returns the local ID of an image's stand-in, if this machine has one.
+pub(super) async fn stand_in(image: &str) -> Option<String> {
     let short = image.trim_start_matches("docker.io/").trim_start_matches("library/");
-    for copy in [image, &format!("{STAND_INS}{short}")] {
-        if let Ok(local) = host.run_ok(&fetch(copy, "--policy=never")?).await {
-            say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
-            return Ok(local.stdout_text().trim().to_owned());
-        }
-    }
+    local(&format!("{STAND_INS}{short}")).await
+}
 
-    Err(error).or_exit(Exit::ApplyFailed).map_err(|error: CommandError| {
-        error.hint("for a private registry run `buildah login` first")
-    })
+async fn pull(image: &str, policy: &str) -> Result<String, CommandError> {
+    let work = PrivateDirectory::create().or_exit(Exit::Internal)?;
+    let pull = Command::new("buildah").args(["pull", "--quiet", policy]).args(platform_option());
+    // Without the transport, the name could choose an archive on this machine, whose tags would
+    // replace other images.
+    let pull = short_names(pull.arg(format!("docker://{image}")).deadline(PULL_MAX), work.path())?;
+
+    let pulled = LocalHost::new("this machine").run_ok(&pull).await.or_exit(Exit::ApplyFailed)?;
+    Ok(pulled.stdout_text().trim().to_owned())
 }

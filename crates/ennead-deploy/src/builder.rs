@@ -39,6 +39,8 @@ pub(super) struct BuildJob<'a> {
     pub(super) dockerfile: String,
     pub(super) dockerfile_path: Utf8PathBuf,
     pub(super) secrets: BuildSecrets,
+    /// Whether stand-ins may replace base images.
+    pub(super) is_for_lab: bool,
 }
 
 /// What a builder knows of an image.

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_host::{Command, Host as _, LocalHost, Output, PrivateDirectory, files};
-use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use serde::Deserialize;
@@ -125,19 +124,10 @@ async fn gzip(options: &str, from: &Utf8Path, to: &Utf8Path) -> Result<(), Comma
     run_ok(&Command::new("sh").args(script).deadline(EXPORT_MAX)).await.map(drop)
 }
 
-/// Pulls an image, and returns a name for it.
-pub(super) async fn pull(app: &ennead_model::App, image: &str) -> Result<String, CommandError> {
+/// Pulls an image.
+pub(super) async fn download(image: &str) -> Result<(), CommandError> {
     let pull = docker(["pull", "--quiet", "--platform", PLATFORM, "--", image]).deadline(PULL_MAX);
-    let Err(error) = tell_while(&format!("pulling {image}"), run_ok(&pull)).await else {
-        return Ok(image.to_owned());
-    };
-
-    if inspect(image).await.is_ok() {
-        say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
-        return Ok(image.to_owned());
-    }
-
-    Err(error.hint("for a private registry run `docker login` first"))
+    run_ok(&pull).await.map(drop)
 }
 
 pub(super) async fn inspect(image: &str) -> Result<Facts, CommandError> {

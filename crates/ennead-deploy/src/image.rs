@@ -1,10 +1,12 @@
 //! Builds or pulls applications' images on this machine.
 
-use camino::Utf8Path;
+use std::collections::BTreeSet;
+
+use camino::{Utf8Path, Utf8PathBuf};
 use ennead_model::{App, AppSource, Build};
-use ennead_platform::progress::say_with_time;
+use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::{Global, paths};
-use ennead_spec::Spec;
+use ennead_spec::{Spec, is_fixed_supabase_image};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
 use ennead_vault::Vault;
@@ -13,7 +15,8 @@ use futures::{StreamExt as _, stream};
 use super::build_paths::read_dockerfile;
 use super::build_secrets::BuildSecrets;
 use super::builder::{BuildJob, Builder, Facts, PLATFORM};
-use super::{buildah, built_in, docker, stand_ins};
+use super::dockerfile::bases;
+use super::{base_images, buildah, built_in, docker, stand_ins};
 
 /// Directories whose files may be lost when a replica ends.
 const EPHEMERAL: [&str; 4] = ["/tmp", "/var/tmp", "/run", "/var/cache"];
@@ -36,6 +39,17 @@ pub(crate) async fn make_all(
             );
         }
     }
+
+    let mut all_bases = BTreeSet::new();
+    for app in apps {
+        // The build reports errors, in the applications' order.
+        if let AppSource::Build(source) = &app.source
+            && let Ok(job) = job(global, spec, app, source, vault)
+        {
+            all_bases.extend(bases(&job.dockerfile, &source.args));
+        }
+    }
+    base_images::refresh(Builder::chosen()?, all_bases).await?;
 
     let mut checks = Vec::new();
     for (index, app) in apps.iter().enumerate() {
@@ -76,8 +90,7 @@ async fn unchanged(
     };
 
     let job = job(global, spec, app, source, vault).ok()?;
-    let store = paths::builder(spec, app, &job.context);
-    let image = buildah::current(&job, &store).await.ok()??;
+    let image = buildah::current(&job, &store(spec, &job)).await.ok()??;
     accept(global, spec, Builder::Buildah, app, &image).await.ok()
 }
 
@@ -100,14 +113,59 @@ pub async fn make(
             build(builder, &job(global, spec, app, source, vault)?, spec).await?
         }
         AppSource::Image(image) => {
-            say_with_time(&format!("{}: pulling {image}", app.name));
-            match builder {
-                Builder::Buildah => buildah::pull(app, image).await?,
-                Builder::Docker => docker::pull(app, image).await?,
-            }
+            Box::pin(pull(builder, app, image, stand_ins::are_allowed(global, spec))).await?
         }
     };
     accept(global, spec, builder, app, &image).await
+}
+
+/// Pulls an image, unless this machine has it and it never changes. Returns a local name or ID.
+async fn pull(
+    builder: Builder,
+    app: &App,
+    image: &str,
+    is_for_lab: bool,
+) -> Result<String, CommandError> {
+    let copy = async || match builder {
+        Builder::Buildah => buildah::local(image).await,
+        Builder::Docker => docker::inspect(image).await.ok().map(|_| image.to_owned()),
+    };
+    // Registries limit the number of requests, also those that download nothing.
+    if (base_images::has_digest(image) || is_fixed_supabase_image(image))
+        && let Some(copy) = copy().await
+    {
+        return Ok(copy);
+    }
+
+    let pulling = format!("{}: pulling {image}", app.name);
+    say_with_time(&pulling);
+    let (pulled, program) = match builder {
+        Builder::Buildah => (tell_while(&pulling, buildah::download(image)).await, "buildah"),
+        Builder::Docker => {
+            let pulled = tell_while(&pulling, docker::download(image)).await;
+            (pulled.map(|()| image.to_owned()), "docker")
+        }
+    };
+    let error = match pulled {
+        Ok(pulled) => return Ok(pulled),
+        Err(error) => error,
+    };
+
+    let mut copy = copy().await;
+    if copy.is_none() && is_for_lab && builder == Builder::Buildah {
+        copy = buildah::stand_in(image).await;
+    }
+    let hint = format!("for a private registry or a rate limit, run `{program} login` first");
+    let copy = copy.ok_or_else(|| error.hint(hint))?;
+    say_with_time(&format!("{}: using this machine's copy of {image}", app.name));
+    Ok(copy)
+}
+
+/// Returns the directory with a build's layers. Those for real clouds are apart, because the cache
+/// would return an image with a stand-in's files if a later stage has not changed.
+fn store(spec: &Spec, job: &BuildJob<'_>) -> Utf8PathBuf {
+    let builders = if job.is_for_lab { "builders" } else { "cloud-builders" };
+    paths::builder(builders, spec, job.app, &job.context)
 }
 
 /// Returns the local ID of an image, unless the application must not run it.
@@ -149,12 +207,13 @@ fn job<'a>(
 
     let name = format!("localhost/{}/{}", spec.platform, app.name);
     let secrets = BuildSecrets::read(app, vault)?;
-    Ok(BuildJob { app, source, name, context, dockerfile, dockerfile_path, secrets })
+    let is_for_lab = stand_ins::are_allowed(global, spec);
+    Ok(BuildJob { app, source, name, context, dockerfile, dockerfile_path, secrets, is_for_lab })
 }
 
 async fn build(builder: Builder, job: &BuildJob<'_>, spec: &Spec) -> Result<String, CommandError> {
     match builder {
-        Builder::Buildah => buildah::build(job, &paths::builder(spec, job.app, &job.context)).await,
+        Builder::Buildah => buildah::build(job, &store(spec, job)).await,
         Builder::Docker => docker::build(job).await,
     }
 }

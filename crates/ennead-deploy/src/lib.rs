@@ -7,7 +7,8 @@
 mod activity;
 pub mod app_objects;
 mod balancers;
-mod bucket;
+mod base_images;
+pub mod buckets;
 mod build_paths;
 mod build_secrets;
 mod build_steps;
@@ -30,7 +31,6 @@ mod node_ports;
 mod oci;
 pub mod on_node;
 pub mod one_off;
-pub mod open_backups;
 mod origin;
 pub mod phases;
 pub mod plan;

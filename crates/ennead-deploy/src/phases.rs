@@ -26,7 +26,7 @@ use crate::registries::{self, known_name};
 use crate::release::{IfUnchanged, Version};
 use crate::routes::{self, Stages};
 use crate::survey::{self, Survey};
-use crate::{bucket, build_secrets, deploy, find, image, listing, open_backups, origin, prune};
+use crate::{buckets, build_secrets, deploy, find, image, listing, origin, prune};
 
 /// Chooses the applications and plans their deploy. Lists their secrets that were created after
 /// `begun`, the time just before the session was opened.
@@ -77,7 +77,7 @@ pub async fn carry_out(
     let unprepared: Vec<&App> = plan.apps.iter().copied().filter(|it| !is_prepared(it)).collect();
     tokio::try_join!(
         Box::pin(partial_restore::refuse_deploy(session, &unprepared)),
-        Box::pin(test_buckets(session, &cluster, &plan.apps, options))
+        Box::pin(buckets::test_all(session, &cluster, &plan.apps, options.allow_open_backups))
     )?;
     plan_pruning(session, &survey.deployed, plan, options)?;
 
@@ -137,7 +137,7 @@ async fn is_done(
     plan_pruning(session, &survey.deployed, plan, options)?;
     tokio::try_join!(
         Box::pin(routes::wait_for_requests(&cluster, &plan.apps)),
-        Box::pin(test_buckets(session, &cluster, &plan.apps, options))
+        Box::pin(buckets::test_all(session, &cluster, &plan.apps, options.allow_open_backups))
     )?;
     for app in &plan.apps {
         say_with_time(&format!("{}: unchanged", app.name));
@@ -157,21 +157,6 @@ async fn compare(
         Box::pin(routes::may_differ(session, cloud))
     );
     surveyed.map(|(cluster, survey)| (cluster, survey, routes_may_differ))
-}
-
-/// Fails unless the applications' keys open their own buckets, and not that of the backups.
-async fn test_buckets(
-    session: &Session,
-    cluster: &Cluster,
-    apps: &[&App],
-    options: Options<'_>,
-) -> Result<(), CommandError> {
-    let tested = if options.allow_open_backups { &[] } else { apps };
-    let (own, backups) = tokio::join!(
-        bucket::try_all(session, cluster, apps),
-        open_backups::refuse(session, cluster.host.as_ref(), Some("nobody"), tested)
-    );
-    own.and(backups)
 }
 
 /// Adds the `deployed` applications that the spec lacks to the plan. Fails if there is nothing to

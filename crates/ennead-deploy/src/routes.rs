@@ -244,7 +244,7 @@ pub fn new_cache_addresses(fleet: &Fleet, inventory: &Inventory) -> Option<Strin
     })
 }
 
-/// Returns what to do after a replacement, if the store of Kubernetes went with the old server.
+/// Returns what to do if the store of Kubernetes went with its servers.
 pub fn lost_store(fleet: &Fleet, inventory: &Inventory) -> Option<String> {
     let has_store = |node: &NodeName| {
         inventory.observation(node.as_str(), components::KUBERNETES_ETCD).is_some()

@@ -8,7 +8,7 @@
 # Runs as root or under `buildah unshare`. Writes the image's ID to WORK/id. Build steps can mount the secrets in
 # WORK/secrets/values. The image must not contain the texts in WORK/secrets/searched. Lists the base
 # images that cannot be pulled in WORK/not-pulled. With --check, it neither pulls nor builds, and writes the ID only if
-# the last image is still current.
+# the last image is still current. Stand-ins for base images count only if WORK/for-lab exists.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 stage=outside
@@ -37,10 +37,10 @@ find_bases() {
     [ "$(uname -m)" = x86_64 ] || platform=(--platform=linux/amd64)
     [ "$stage" != check ] || policy=never
     while [ "$1" != -- ]; do
-        # `scripts/base-images` may have built a stand-in. It counts unless the original is here.
+        # `scripts/base-images` may have built a stand-in. It counts in the lab, unless the original is here.
         local name=$1 short=${1#docker.io/}
         local stand_in=localhost/ennead-stand-in-${short#library/}
-        if [ "$(listed "$stand_in")" ] && ! has_image "$name"; then name=$stand_in; fi
+        if [ -e "$work/for-lab" ] && [ "$(listed "$stand_in")" ] && ! has_image "$name"; then name=$stand_in; fi
 
         if ! id=$(buildah pull --quiet --policy=$policy "${platform[@]}" "docker://$name"); then
             [ "$stage" != check ] || exit 0

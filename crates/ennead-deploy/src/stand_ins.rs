@@ -12,6 +12,12 @@ use crate::builder::Facts;
 /// The label with a stand-in's name. `sandbox.sh` passes it on from the base of any stage.
 const LABEL: &str = "ennead.stand-in";
 
+/// Returns whether the cloud is a lab.
+pub(crate) fn are_allowed(global: &Global, spec: &Spec) -> bool {
+    let is_real = global.endpoint.as_ref().map(|endpoint| endpoint.starts_with("https://"));
+    !is_real.unwrap_or_else(|| spec.cloud.is_real())
+}
+
 /// Fails if the cloud is real, and an application's image is a stand-in or was built from one.
 pub(crate) fn refuse(
     global: &Global,
@@ -19,8 +25,7 @@ pub(crate) fn refuse(
     app: &App,
     facts: &Facts,
 ) -> Result<(), CommandError> {
-    let is_real = global.endpoint.as_ref().map(|endpoint| endpoint.starts_with("https://"));
-    if !is_real.unwrap_or_else(|| spec.cloud.is_real()) {
+    if are_allowed(global, spec) {
         return Ok(());
     }
 
@@ -30,6 +35,5 @@ pub(crate) fn refuse(
         app.name
     );
     Err(CommandError::usage(message)
-        .hint("use the original's name in FROM or `image`, and run `buildah pull docker.io/NAME` for it")
-        .hint("then deploy again: an original on this machine takes precedence over its stand-in"))
+        .hint(format!("write the original's name, {name}, in FROM or `image`")))
 }

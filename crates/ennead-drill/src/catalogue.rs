@@ -81,7 +81,8 @@ pub const CACHE_NODE_LOSS: Drill = Drill {
 pub const LB_LOSS: Drill = Drill {
     name: "lb-loss",
     proves: "any load balancer may lose power: another one in its site takes over its address",
-    rto_limit_s: 3,
+    // Up to 3 s for Keepalived, and an estimated 5 s for the cloud to move the address.
+    rto_limit_s: 8,
 };
 
 /// All load balancers of a site fail.

@@ -3,11 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::prometheus;
+use ennead_host::environment;
 use ennead_model::Node;
-use ennead_terminal::error::CommandError;
+use ennead_terminal::error::{CommandError, chain};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::progress::{say_with_time, tell_while};
 use crate::session::Session;
 
 /// An alert in Alertmanager's format.
@@ -87,6 +89,49 @@ pub async fn firing_on(session: &Session, nodes: Vec<&Node>) -> Result<BTreeSet<
         return Err("no node with prometheus answers".to_owned());
     }
     Err(failures.join("; "))
+}
+
+/// Sends a test alert from the first node with Prometheus that answers. Returns each receiver's
+/// answer, without secrets.
+pub async fn send_test(session: &Session) -> Result<Vec<prometheus::Answer>, CommandError> {
+    let (fleet, options) = (&session.spec().fleet, &session.spec().options.prometheus);
+    if fleet.running(prometheus::NAME).next().is_none()
+        || !options.has_receiver() && options.heartbeat.is_none()
+    {
+        return Err(CommandError::usage("the spec has no receiver of alerts")
+            .hint("set `email`, `slack`, `webhooks` or `pagerduty` in [components.prometheus]"));
+    }
+
+    let mut silent = Vec::new();
+    for node in fleet.running(prometheus::NAME) {
+        let host = match session.pool().host(&node.name).await {
+            Ok(host) => host,
+            Err(error) => {
+                silent.push(chain(&error));
+                continue;
+            }
+        };
+
+        say_with_time(&format!("sending a test alert from {}", node.name));
+        let person = environment::person();
+        let sending = Box::pin(prometheus::send_test_alert(&host, node, options, &person));
+        let mut answers =
+            tell_while("waiting for the receivers", sending).await.map_err(|error| {
+                CommandError::failed(format!("cannot send the test alert: {}", chain(&error)))
+                    .hint("if another test is running or was interrupted, wait two minutes")
+            })?;
+
+        // A receiver may repeat the request's path in its answer.
+        for secret in session.vault().secrets().filter(|it| it.kind.is_issued()) {
+            let value = session.secret(secret.name)?;
+            for why in answers.iter_mut().filter_map(|it| it.error.as_mut()) {
+                *why = why.replace(&value, "***");
+            }
+        }
+        return Ok(answers);
+    }
+    let message = format!("no node with prometheus answers: {}", silent.join("; "));
+    Err(CommandError::failed(message).hint("see `ennead status`"))
 }
 
 /// Parses Alertmanager's response. Returns `None` if there is no alert at all: one always fires, to

@@ -25,9 +25,9 @@ pub(crate) fn ready_artifacts() -> Vec<Utf8PathBuf> {
 
 /// Returns the directory with the image store for an application's builds, and notes beside it what
 /// is built there. A Dockerfile can read and change its whole store, so only applications that get
-/// the same image share one.
-pub fn builder(spec: &Spec, app: &App, context: &Utf8Path) -> Utf8PathBuf {
-    let builders = cache_directory().join("builders");
+/// the same image share one. `builders` names the directory of all stores in the cache.
+pub fn builder(builders: &str, spec: &Spec, app: &App, context: &Utf8Path) -> Utf8PathBuf {
+    let builders = cache_directory().join(builders);
     let of = |owner: &App| {
         let key = format!("{} {} {context}", spec.platform, owner.name);
         builders.join(format!("{:.16}", sha256_hex(key)))

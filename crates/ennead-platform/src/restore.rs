@@ -57,8 +57,9 @@ async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandErro
     }
 
     let context = session.spec().context();
-    let survivors = Restore::of(&context, None).survivors(&host).await;
-    if survivors.or_exit(Exit::ApplyFailed)?.is_empty() {
+    let restore = Restore::of(&context, None);
+    let has_survivor = tell_while("reading the lists of backups", restore.has_survivor(&host));
+    if !Box::pin(has_survivor).await.or_exit(Exit::ApplyFailed)? {
         let message = "no backup survived; the platform runs with an empty database";
         return Err(CommandError::failed(message).hint(
             "backups survive their servers only on additional disks and at S3: see [disks] and [buckets]",

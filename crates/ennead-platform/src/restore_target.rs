@@ -57,7 +57,7 @@ pub async fn target(
         Timelines::of(&host, platform, time).await.map_err(|error| chain(&error))
     }));
     let (mut all, mut silent) = (Timelines::default(), Vec::new());
-    for answer in answers.await {
+    for answer in tell_while("reading the lists of backups", answers).await {
         match answer {
             Ok(timelines) => all.add(timelines),
             Err(why) => silent.push(why),

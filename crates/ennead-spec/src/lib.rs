@@ -30,5 +30,5 @@ pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};
 pub use promise::Promise;
 pub use spec::{CloudSpec, LAB_ENDPOINT, OperatorSpec, Spec, TokenSource};
-pub use supabase::{Access, PROJECT_KEY, Project};
+pub use supabase::{Access, PROJECT_KEY, Project, is_fixed_supabase_image};
 pub use text::{Places, Position};

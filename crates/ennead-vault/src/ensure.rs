@@ -56,7 +56,7 @@ impl Vault {
                 Some(secret) if secret.kind == *kind => continue,
                 Some(secret) => secret.kind.clone_from(kind),
                 None => {
-                    let value = random_value(name);
+                    let value = random_value(name, kind);
                     let (kind, since) = (kind.clone(), Some(now));
                     let (earlier, changes) = (Vec::new(), Vec::new());
                     let password = Password { kind, value, since, other: None, earlier, changes };

@@ -63,7 +63,10 @@ impl Requirements {
         for secret in declaration.secrets {
             // A password stays ennead's own if an application refers to it. Otherwise, it would
             // survive `secret rotate --all`.
-            if !matches!(self.secrets.get(&secret.name), Some(SecretKind::Generated(_))) {
+            // One from another service stays that too, or it would get a random value.
+            let stays =
+                |kind: &SecretKind| matches!(kind, SecretKind::Generated(_)) || kind.is_issued();
+            if !self.secrets.get(&secret.name).is_some_and(stays) {
                 self.secrets.insert(secret.name, secret.kind);
             }
         }

@@ -24,6 +24,10 @@ const WORD_SIGNS: &str = "- _";
 /// mean nothing in the files that get it.
 const ISSUED_SIGNS: &str = "- _ . ~ + / = : @ % & ? , ; ! *";
 
+/// The beginning of a value that stands in for one that another service issues. The rest is random,
+/// so that the lab's buckets can take it as their key.
+const UNSET: &str = "unset-";
+
 /// The beginning of the secret key that Supabase's CLI gives every local project.
 const LOCAL_SUPABASE_KEY: &str = "sb_secret_N7UND0Ug";
 
@@ -35,6 +39,8 @@ pub struct SecretFacts<'a> {
     /// When its value was created or set; `None` if an older ennead created it, which did not
     /// record the time.
     pub since: Option<Timestamp>,
+    /// Whether another service issues it, and nobody has set it yet.
+    pub is_unset: bool,
 }
 
 /// Values by name, from an edited text.
@@ -47,6 +53,7 @@ impl Vault {
             name,
             kind: &password.kind,
             since: password.since,
+            is_unset: password.kind.is_issued() && password.value.expose().starts_with(UNSET),
         })
     }
 
@@ -78,7 +85,8 @@ impl Vault {
     /// # Errors
     /// [`VaultError::Refused`] for an unknown name.
     pub fn rotate_secret(&mut self, name: &str, now: Timestamp) -> Result<(), VaultError> {
-        self.password(name)?.replace(name, random_value(name), now);
+        let password = self.password(name)?;
+        password.replace(name, random_value(name, &password.kind), now);
         Ok(())
     }
 
@@ -210,10 +218,11 @@ impl Vault {
 }
 
 /// Returns a new value for the secret with this name.
-pub(super) fn random_value(name: &str) -> Secret {
+pub(super) fn random_value(name: &str, kind: &SecretKind) -> Secret {
     Secret::new(match OpaqueKey::in_secret(name) {
         // The shape of Supabase's own keys, which scanners for leaked secrets look for.
         Some(key) => format!("{}{:.22}_{:.8}", key.prefix, random_text(), random_text()),
+        None if kind.is_issued() => format!("{UNSET}{}", random_text()),
         None => random_text(),
     })
 }
@@ -226,12 +235,10 @@ fn check_value(name: &str, value: &str, kind: &SecretKind) -> Result<(), String>
 
     match kind {
         SecretKind::Generated(_) => check_word(value),
-        SecretKind::Issued(_) | SecretKind::BucketKey | SecretKind::MailPassword
-            if value.is_empty() =>
-        {
+        _ if value.is_empty() && (kind.is_issued() || *kind == SecretKind::InValue) => {
             Err("is empty".to_owned())
         }
-        SecretKind::Issued(_) => check_part_of_url(value),
+        SecretKind::Issued(_) | SecretKind::InValue => check_part_of_url(value),
         SecretKind::BucketKey => check_signs(value, ISSUED_SIGNS),
         // Neither a login nor an environment variable can carry one.
         _ if value.contains('\0') => Err("has a zero byte".to_owned()),

@@ -7,6 +7,7 @@ mod console;
 mod lockout;
 mod output;
 mod people;
+mod prerequisites;
 mod profile;
 mod queries;
 #[cfg(test)]

@@ -9,6 +9,7 @@
 mod support;
 
 mod lab {
+    mod base_images;
     mod builds;
     mod faults;
     mod first_run;

@@ -4,6 +4,7 @@
 //! in a network namespace without links. The daemon terminates TLS, and passes the bytes to its S3
 //! port.
 
+mod faults;
 mod pause;
 mod program;
 mod server;
@@ -17,9 +18,11 @@ pub use ennead_hcloud::lab::{Key, Settings};
 use ennead_host::files;
 use tokio::sync::Mutex;
 
+use self::faults::Faults;
 use self::pause::Clients;
 use self::server::Server;
 use self::tls::Front;
+use crate::engine::Engine;
 use crate::state::{Code, Refusal};
 use crate::world::LabPlace;
 use crate::world::cause::Cause;
@@ -37,6 +40,7 @@ pub struct ObjectStorage {
     /// names.
     is_one_project: bool,
     clients: Clients,
+    faults: Arc<Faults>,
     running: Mutex<Running>,
 }
 
@@ -56,6 +60,7 @@ impl ObjectStorage {
             namespace: place.names().objects(),
             is_one_project,
             clients: Clients::default(),
+            faults: Arc::default(),
             running: Mutex::default(),
         });
 
@@ -66,6 +71,11 @@ impl ObjectStorage {
             }
         });
         storage
+    }
+
+    /// Applies this engine's faults of buckets from now on.
+    pub(crate) fn obey(&self, engine: &Arc<Engine>) {
+        self.faults.engine.get_or_init(|| Arc::downgrade(engine));
     }
 
     async fn resume(&self) -> Result<(), Cause> {
@@ -121,6 +131,7 @@ impl ObjectStorage {
                 &self.namespace,
                 config,
                 self.clients.clone(),
+                Arc::clone(&self.faults),
             );
             running.front = Some(front.await?);
         }

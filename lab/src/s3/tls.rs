@@ -13,6 +13,7 @@ use tokio::sync::{Semaphore, watch};
 use tokio_rustls::TlsAcceptor;
 
 use super::Settings;
+use super::faults::Faults;
 use super::pause::Clients;
 use super::server::{S3_PORT, connect};
 use crate::world::cause::Cause;
@@ -36,13 +37,14 @@ impl Front {
         server: &str,
         config: Arc<ServerConfig>,
         clients: Clients,
+        faults: Arc<Faults>,
     ) -> Result<Self, Cause> {
         let listener = namespace::listen(internet, (address, PORT).into()).await?;
         let failed = |error| Cause(format!("listen on {address}:{PORT}: {error}"));
         let listener = TcpListener::from_std(listener).map_err(failed)?;
 
         let (sender, config) = watch::channel(config);
-        tokio::spawn(accept(listener, config, server.to_owned(), clients));
+        tokio::spawn(accept(listener, config, server.to_owned(), clients, faults));
         Ok(Self(sender))
     }
 
@@ -71,15 +73,16 @@ async fn accept(
     config: watch::Receiver<Arc<ServerConfig>>,
     server: String,
     clients: Clients,
+    faults: Arc<Faults>,
 ) {
     let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
         // Unlike the listener's own method, this one retries after errors.
         let (client, _) = axum::serve::Listener::accept(&mut listener).await;
         let acceptor = TlsAcceptor::from(Arc::clone(&config.borrow()));
-        let (server, counted) = (server.clone(), clients.enter());
+        let (server, counted, faults) = (server.clone(), clients.enter(), Arc::clone(&faults));
         tokio::spawn(async move {
-            if let Err(error) = pass(client, &acceptor, &server).await {
+            if let Err(error) = pass(client, &acceptor, &server, &faults).await {
                 tracing::debug!(%error, "a connection to the S3 server broke");
             }
             drop((permit, counted));
@@ -87,12 +90,17 @@ async fn accept(
     }
 }
 
-async fn pass(client: TcpStream, acceptor: &TlsAcceptor, server: &str) -> std::io::Result<()> {
+async fn pass(
+    client: TcpStream,
+    acceptor: &TlsAcceptor,
+    server: &str,
+    faults: &Faults,
+) -> std::io::Result<()> {
     client.set_nodelay(true)?;
     let handshake = clock::timeout(HANDSHAKE_MAX, acceptor.accept(client)).await;
-    let mut client = handshake.ok_or(std::io::ErrorKind::TimedOut)??;
+    let client = handshake.ok_or(std::io::ErrorKind::TimedOut)??;
 
-    let mut server = connect(server, S3_PORT).await.map_err(std::io::Error::other)?;
+    let server = connect(server, S3_PORT).await.map_err(std::io::Error::other)?;
     server.set_nodelay(true)?;
-    tokio::io::copy_bidirectional(&mut client, &mut server).await.map(drop)
+    faults.pass(client, server).await
 }

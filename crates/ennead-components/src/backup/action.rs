@@ -65,7 +65,10 @@ impl ComponentAction for Action {
     fn timeout_s(&self) -> u32 {
         match self {
             // All database nodes have to answer first.
-            Self::CreateStanza { .. } => 180,
+            Self::CreateStanza { store: Store::Disk, .. } => 180,
+            // Each of the requests before those may take a minute too.
+            Self::CreateStanza { store: Store::S3, .. } => 1200,
+            Self::BeginFullBackup { stores, .. } if stores.contains(&Store::S3) => 1200,
             Self::BeginFullBackup { .. } | Self::Watch(_) => 400,
             Self::BackUp { .. }
             | Self::BackUpToBucket { .. }

@@ -98,6 +98,12 @@ struct Config<'a> {
     options: &'a Options,
 }
 
+impl Config<'_> {
+    fn has_only_a_bucket(&self) -> bool {
+        self.repos.iter().all(|it| it.s3.is_some())
+    }
+}
+
 #[derive(Template)]
 #[template(path = "backup/templates/archive-push", escape = "none")]
 struct ArchivePush<'a> {

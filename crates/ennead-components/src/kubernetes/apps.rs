@@ -104,7 +104,7 @@ fn referenced_secrets(value: &str) -> Vec<SecretRequest> {
         } else if secret.name.starts_with(supabase::PREFIX) {
             SecretKind::Generated("password of a service of Supabase".to_owned())
         } else {
-            SecretKind::Issued("in values of applications".to_owned())
+            SecretKind::InValue
         };
 
         vec![SecretRequest { name: secret.name.clone(), kind }]

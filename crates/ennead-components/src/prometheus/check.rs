@@ -2,7 +2,7 @@
 
 use ennead_model::Finding;
 
-use super::{NAME, Options, RemoteWrite};
+use super::{Options, RemoteWrite};
 use crate::Context;
 
 pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
@@ -40,13 +40,6 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         let finding =
             Finding::warning("grafana-untested", "components.prometheus.grafana", message);
         findings.push(finding.hint("`ennead console` shows the same dashboards without it"));
-    }
-
-    let has_receiver = options.pagerduty || receivers(options).iter().any(|(_, is_set)| *is_set);
-    if !has_receiver && context.fleet.running(NAME).next().is_some() {
-        let message = "nobody is notified of alerts";
-        let hint = "set `email`, `slack`, `webhooks` or `pagerduty`; until then, only `ennead alerts` shows alerts";
-        findings.push(Finding::note("alerts-unheard", "components.prometheus", message).hint(hint));
     }
     findings
 }

@@ -9,12 +9,14 @@ mod plan;
 mod remote_write;
 mod rules;
 mod spec;
+mod trial;
 
 pub use action::Action;
 pub use grafana::dashboards;
 pub use plan::{TimeRange, alerts_api, alerts_request, queries, query};
 pub use rules::{alert_names, changes_rules, removed_rules};
 pub use spec::{Email, Options, RemoteWrite};
+pub use trial::{Answer, send_test_alert};
 
 use ennead_model::{ComponentName, components};
 

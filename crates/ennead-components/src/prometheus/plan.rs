@@ -27,8 +27,8 @@ const RULES_DIRECTORY: &str = "/etc/prometheus/rules";
 const CONFIG_PATH: &str = "/etc/prometheus/prometheus.yml";
 const WEB_PATH: &str = "/etc/prometheus/web.yml";
 const ARGUMENTS_PATH: &str = "/etc/default/prometheus";
-const ALERTS_CONFIG_PATH: &str = "/etc/prometheus/alertmanager.yml";
-const ALERTS_WEB_PATH: &str = "/etc/prometheus/alertmanager-web.yml";
+pub(super) const ALERTS_CONFIG_PATH: &str = "/etc/prometheus/alertmanager.yml";
+pub(super) const ALERTS_WEB_PATH: &str = "/etc/prometheus/alertmanager-web.yml";
 const ALERTS_CLUSTER_PATH: &str = "/etc/prometheus/alertmanager-cluster.yml";
 /// Alertmanager reads it for each mail. In a file of its own, a password needs no quoting.
 const MAIL_PASSWORD_PATH: &str = "/etc/prometheus/alerts-email.password";
@@ -393,7 +393,7 @@ fn alerts_url(node: &Node, path: &str) -> String {
     format!("https://{}:{ALERTS_PORT}{path}", node.address)
 }
 
-fn curl() -> Command {
+pub(super) fn curl() -> Command {
     let limits = ["--silent", "--show-error", "--fail", "--max-time", "5"];
     let (certificate, key) = (CERTIFICATE.cert_path(), CERTIFICATE.key_path());
     let login = ["--cacert", CA_PATH, "--cert", certificate.as_str(), "--key", key.as_str()];

@@ -77,6 +77,11 @@ pub struct Email {
 }
 
 impl Options {
+    /// Returns whether anybody is notified of alerts.
+    pub fn has_receiver(&self) -> bool {
+        self.pagerduty || !self.webhooks.is_empty() || self.slack.is_some() || self.email.is_some()
+    }
+
     /// Returns whether one of the receivers gets the alerts of a severity.
     pub(super) fn sends(&self, receiver: &str, severity: &str) -> bool {
         severity == "critical" || !self.critical_only.iter().any(|it| it == receiver)

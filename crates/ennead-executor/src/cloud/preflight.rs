@@ -115,7 +115,9 @@ fn sold_out(fleet: &Fleet, new: &[&Node], types: &[ServerType]) -> Vec<Finding> 
         let others = types.iter().filter(is_enough).filter(|other| in_stock(other, location));
         let others: Vec<&str> = others.map(|other| other.name.as_str()).collect();
         let hint = match others.as_slice() {
-            [] => "try again later, or choose another location".to_owned(),
+            [] => "try again later, or choose another location; if the spec has all of a region, \
+                   take a layout with fewer sites, such as the preset `starter`"
+                .to_owned(),
             others => format!("try again later, or choose a type in stock: {}", others.join(", ")),
         };
 

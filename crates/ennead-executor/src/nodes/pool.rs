@@ -407,7 +407,10 @@ async fn run(entry: &Entry, command: &Command) -> Result<Output, NodeError> {
         if !connected {
             let address = (entry.access.public_ip, entry.access.port);
             let closed = |why| NodeError::Unreachable { node: node.clone(), why };
-            reach::try_port(address).await.map_err(closed)?;
+            // One lost packet must not make a node unknown.
+            if reach::try_port(address).await.is_err() {
+                reach::try_port(address).await.map_err(closed)?;
+            }
         }
 
         let host = entry.host().await?;

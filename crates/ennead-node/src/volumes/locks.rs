@@ -11,7 +11,7 @@ use ennead_host::{clock, files};
 use serde::Deserialize;
 
 use super::Result;
-use super::restic::{LIST_MAX, Repository};
+use super::restic::Repository;
 
 /// restic replaces its lock every five minutes, and stops if that fails for 22. Source: its manual,
 /// "Locks".
@@ -43,7 +43,8 @@ pub(super) async fn remove_dead(repository: &Repository<'_>) -> Result<()> {
 /// Only this node's tasks take exclusive locks, and only those hold up a worker. So the holder of
 /// one is dead unless it runs here, whatever the node was called when it took the lock.
 async fn is_of_dead_task(repository: &Repository<'_>, id: &str) -> bool {
-    let read = repository.command(&["cat", "--no-lock", "--", "lock", id]).deadline(LIST_MAX);
+    let read =
+        repository.command(&["cat", "--no-lock", "--", "lock", id]).deadline(repository.list_max());
     let Ok(output) = repository.run(&read, &[]).await else { return false };
     serde_json::from_slice::<Lock>(&output.stdout)
         .is_ok_and(|lock| lock.exclusive && !is_restic(lock.pid))

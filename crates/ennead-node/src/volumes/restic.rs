@@ -18,7 +18,9 @@ use super::waiting::{self, Waiting};
 use super::{Result, VolumeError, host};
 
 /// Timeout for listing backups. Without it, restic would retry a dead server for minutes.
-pub(super) const LIST_MAX: Duration = Duration::from_secs(30);
+const LIST_MAX: Duration = Duration::from_secs(30);
+/// The same for a bucket, where that takes six requests in a row, and each may be slow.
+const BUCKET_LIST_MAX: Duration = Duration::from_mins(3);
 /// Runs a command in a directory below which the kernel follows no symbolic link. An application
 /// could replace any of its directories with a link at any time.
 const WITHOUT_LINKS: &str =
@@ -187,8 +189,13 @@ impl Repository<'_> {
             .ok_or_else(|| VolumeError(format!("{}: restic did not list {id}", self.name)))?)
     }
 
+    /// Returns the timeout for reading a few small files.
+    pub(super) fn list_max(&self) -> Duration {
+        if self.location.starts_with("s3:") { BUCKET_LIST_MAX } else { LIST_MAX }
+    }
+
     pub(super) async fn exists(&self) -> Result<bool> {
-        let config = self.command(&["cat", "config", "--no-lock"]).deadline(LIST_MAX);
+        let config = self.command(&["cat", "config", "--no-lock"]).deadline(self.list_max());
         Ok(self.run(&config, &[NO_REPOSITORY]).await?.status != NO_REPOSITORY)
     }
 
@@ -200,7 +207,7 @@ impl Repository<'_> {
     }
 
     pub(super) async fn snapshots(&self) -> Result<Vec<Snapshot>> {
-        let list = self.command(&["snapshots", "--json", "--no-lock"]).deadline(LIST_MAX);
+        let list = self.command(&["snapshots", "--json", "--no-lock"]).deadline(self.list_max());
         serde_json::from_slice(&self.run(&list, &[]).await?.stdout).map_err(|error| {
             VolumeError(format!("{}: restic's list of backups is malformed: {error}", self.name))
         })

@@ -24,7 +24,7 @@ use ennead_host::files;
 
 use super::backup::{pass, repositories, restic_for};
 use super::cluster::Cluster;
-use super::restic::{self, Attempt, Cause, LIST_MAX, Listing, Repository, SOME_FILES_UNREADABLE};
+use super::restic::{self, Attempt, Cause, Listing, Repository, SOME_FILES_UNREADABLE};
 use super::snapshot::{Entry, EntryKind, Stored};
 use super::volume::Volume;
 use super::waiting::{LONG, SHORT};
@@ -122,7 +122,9 @@ async fn replace_files(
 /// running applications a stop.
 async fn check((repository, stored): &Source<'_>, path: &str, is_running: bool) -> Attempt<()> {
     // This takes a lock, and gives it back.
-    repository.run(&repository.command(&["cat", "config"]).deadline(LIST_MAX * 2), &[]).await?;
+    repository
+        .run(&repository.command(&["cat", "config"]).deadline(repository.list_max() * 2), &[])
+        .await?;
 
     for part in stored.parts() {
         let mut kind = (path == "/").then_some(EntryKind::Dir);

@@ -12,6 +12,7 @@ const RESERVED: [&str; 7] =
 /// Returns findings about settings that still have a preset's values.
 pub(super) fn check_production(spec: &Spec) -> Vec<Finding> {
     let mut findings = Vec::from_iter(no_backups(spec));
+    findings.extend(no_receiver(spec));
     if !spec.cloud.is_real() {
         return findings;
     }
@@ -43,6 +44,17 @@ fn no_backups(spec: &Spec) -> Option<Finding> {
     let hint = "set bucket in [components.backup], or add backup to a node without postgres";
     let has_none = repositories(&spec.fleet, &spec.options.backup).is_empty();
     has_none.then(|| finding("no-backups", "components.backup", message).hint(hint))
+}
+
+/// Returns a warning if alerts reach nobody; in a lab, a note.
+fn no_receiver(spec: &Spec) -> Option<Finding> {
+    spec.fleet.running(components::PROMETHEUS).next()?;
+
+    let finding = if spec.cloud.is_lab() { Finding::note } else { Finding::warning };
+    let message = "nobody is notified of alerts";
+    let hint = "set `email`, `slack`, `webhooks` or `pagerduty`; until then, only `ennead alerts` shows alerts";
+    let has_none = !spec.options.prometheus.has_receiver();
+    has_none.then(|| finding("alerts-unheard", "components.prometheus", message).hint(hint))
 }
 
 /// Returns an error for each public name, and for the ACME contact, in a reserved domain.
@@ -83,7 +95,8 @@ mod tests {
     fn findings_of(text: &str) -> Vec<String> {
         let spec = parse_spec(text, Catalogue::embedded()).spec.unwrap();
         let line = |finding: Finding| format!("{} {}", finding.code, finding.place);
-        check_production(&spec).into_iter().map(line).collect()
+        let findings = check_production(&spec).into_iter();
+        findings.filter(|it| it.code != "alerts-unheard").map(line).collect()
     }
 
     #[test]

@@ -78,6 +78,12 @@ impl OperatorVault {
         changed.map_err(|error| vault_error(&error))
     }
 
+    /// Returns the names of the secrets that the spec needs, and that nobody has set yet.
+    pub fn unset<'v>(&self, vault: &'v Vault) -> Vec<&'v str> {
+        let unset = vault.secrets().filter(|it| it.is_unset).map(|it| it.name);
+        unset.filter(|name| self.wanted.secrets.contains_key(*name)).collect()
+    }
+
     /// Returns the path of the encrypted file.
     pub fn path(&self) -> Utf8PathBuf {
         self.files.vault_path().to_owned()

@@ -26,6 +26,17 @@ use crate::text::Section;
 /// The place of findings about a project.
 pub const PROJECT_KEY: &str = "supabase.project";
 
+/// The tables that `[supabase]` adds: always, with a bucket, and with Studio.
+const SERVICE_TABLES: &str = include_str!("services.toml");
+const STORAGE_TABLES: &str = include_str!("storage.toml");
+const STUDIO_TABLES: &str = include_str!("studio.toml");
+
+/// Returns whether `[supabase]` names this image by itself. Its tag is that of one release.
+pub fn is_fixed_supabase_image(image: &str) -> bool {
+    let line = format!("\nimage = \"{image}\"\n");
+    [SERVICE_TABLES, STORAGE_TABLES, STUDIO_TABLES].iter().any(|tables| tables.contains(&line))
+}
+
 /// Returns the tables that `[supabase]` adds to the spec, findings about them, and what the project
 /// closes; nothing without `[supabase]`.
 pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>, Access) {
@@ -45,9 +56,9 @@ pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>, A
 
     // The applications, with variables for values that differ between platforms.
     let parts = [
-        (include_str!("services.toml"), true),
-        (include_str!("storage.toml"), bucket.is_some()),
-        (include_str!("studio.toml"), lookup(&spec, "apps.supabase-studio").is_some()),
+        (SERVICE_TABLES, true),
+        (STORAGE_TABLES, bucket.is_some()),
+        (STUDIO_TABLES, lookup(&spec, "apps.supabase-studio").is_some()),
         (include_str!("functions.toml"), !settings.functions.is_empty()),
     ];
     let text: String =

@@ -10,8 +10,8 @@ const SILENCE_MAX: SignedDuration = SignedDuration::from_hours(30 * 24);
 /// Arguments of `alerts`.
 #[derive(Debug, Args)]
 pub(crate) struct AlertsArgs {
-    /// Print the firing alerts that are not silenced as JSON
-    #[arg(long)]
+    /// Print the firing alerts that are not silenced, or the answers to a test, as JSON
+    #[arg(long, global = true)]
     pub(crate) json: bool,
     #[command(subcommand)]
     pub(crate) command: Option<AlertsCommand>,
@@ -32,6 +32,8 @@ pub(crate) enum AlertsCommand {
         #[arg(long, conflicts_with = "length")]
         end: bool,
     },
+    /// Send a critical test alert to each receiver, and print its answer
+    Test,
 }
 
 fn parse_length(text: &str) -> Result<SignedDuration, &'static str> {

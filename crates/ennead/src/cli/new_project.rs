@@ -1,5 +1,6 @@
 //! The command line of `drill new-project`.
 
+use camino::Utf8PathBuf;
 use clap::Args;
 
 /// Arguments of `drill new-project`.
@@ -17,6 +18,9 @@ pub(crate) struct NewProjectArgs {
     /// ACME directory of the CA; default: Let's Encrypt, or none in the lab
     #[arg(long, value_name = "URL")]
     pub(crate) acme_directory: Option<String>,
+    /// Spec whose bucket for backups and receivers of alerts are tried too, with its secrets
+    #[arg(long, value_name = "SPEC")]
+    pub(crate) like: Option<Utf8PathBuf>,
     /// Do not ask for confirmation
     #[arg(long)]
     pub(crate) yes: bool,

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ennead_components::logs;
 use ennead_host::clock;
 use ennead_platform::Global;
-use ennead_platform::alerts::{Alert, firing};
+use ennead_platform::alerts::{Alert, firing, send_test};
 use ennead_platform::session::Session;
 use ennead_platform::silences::{self, Silence};
 use ennead_terminal::units::{ago, minute};
@@ -23,8 +23,12 @@ const BEFORE_MIN: i64 = 10;
 pub(crate) async fn run(global: &Global, args: &AlertsArgs) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
     session.find_nodes().await?;
-    if let Some(AlertsCommand::Silence { name, length, end }) = &args.command {
-        return Box::pin(silence(&session, name, if *end { None } else { *length })).await;
+    match &args.command {
+        Some(AlertsCommand::Silence { name, length, end }) => {
+            return Box::pin(silence(&session, name, if *end { None } else { *length })).await;
+        }
+        Some(AlertsCommand::Test) => return Box::pin(test(&session, args.json)).await,
+        None => {}
     }
 
     let (alerts, silenced) = tokio::join!(Box::pin(firing(&session)), silences::list(&session));
@@ -37,6 +41,28 @@ pub(crate) async fn run(global: &Global, args: &AlertsArgs) -> Result<Exit, Comm
         show_silences(&silenced);
     }
     Ok(if alerts.iter().all(|it| it.severity == "info") { Exit::Done } else { Exit::Findings })
+}
+
+async fn test(session: &Session, json: bool) -> Result<Exit, CommandError> {
+    let answers = send_test(session).await?;
+    if json {
+        ui::json(&answers);
+    } else {
+        for answer in &answers {
+            let said = match &answer.error {
+                None => ui::paint("accepted", Tone::Good),
+                Some(why) => format!("{}: {why}", ui::paint("failed", Tone::Bad)),
+            };
+            ui::line(format!("{}: {said}", answer.receiver));
+        }
+    }
+
+    if answers.iter().any(|it| it.error.is_some()) {
+        ui::say("Check [components.prometheus] and `ennead secret list`, then run `ennead up`.");
+        return Ok(Exit::Findings);
+    }
+    ui::say("Check that it has reached a person, and not a spam folder.");
+    Ok(Exit::Done)
 }
 
 /// Silences an alert; without a length, ends its silence.

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
 use ennead_components::kubernetes::short_of_replicas;
-use ennead_deploy::{open_backups, routes};
+use ennead_deploy::routes;
 use ennead_drill::waiting::observe_until;
 use ennead_executor::walk::{StepResult, WalkReport};
-use ennead_host::LocalHost;
 use ennead_host::clock::{Stopwatch, patiently, wait_sparingly};
+use ennead_model::components::POSTGRES;
 use ennead_model::{Catalogue, Inventory, Node, NodeName, Plan};
 use ennead_planner::cost::{PriceList, bill, buys, cents};
 use ennead_planner::plan::objects::{floating_ip_name, volume_name};
@@ -31,6 +31,7 @@ use crate::cli::UpArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
+use crate::prerequisites;
 use crate::ui::{self, Tone};
 
 /// How long to keep observing unhealthy instances before sending their orders again: two
@@ -85,9 +86,10 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
         return print_plan(&session.decide(&inventory, &args.allow_destroy, whole_plan), args.json);
     }
 
-    refuse_open_backups(&session, &args).await?;
     let mut lock = Some(session.lock("up", args.wait).await?);
     let mut round = plan_round(&session, &args).await?;
+    let is_first = is_first(&round.inventory, &args);
+    Box::pin(prerequisites::require(global, &session, &args, is_first)).await?;
     session.say_falling_shares(&round.inventory);
     if let Some(permitted) = ask_to_destroy(&round.plan, args.json) {
         args.allow_destroy.extend(permitted);
@@ -154,16 +156,19 @@ pub(crate) async fn run(global: &Global, args: &UpArgs) -> Result<Exit, CommandE
     Ok(finish(summary, &session, &inventory, watch, args.json))
 }
 
+/// Returns whether the run builds a new platform, and does not recover one.
+fn is_first(inventory: &Inventory, args: &UpArgs) -> bool {
+    inventory.cloud.servers.is_empty() && inventory.cloud.volumes.is_empty() && !args.restore
+}
+
 /// Fails if the run would undo newer changes, or if the platform is in no state for it.
 async fn require_safe(session: &Session, round: &Round, args: &UpArgs) -> Result<(), CommandError> {
     session.refuse_revoked_keys()?;
 
     // The audit log outlives a platform that was deleted without `ennead down`, for example with
     // its lab.
-    let cloud = &round.inventory.cloud;
-    let is_new = cloud.servers.is_empty() && cloud.volumes.is_empty() && !args.restore;
     let intended = intended_plan(session, round, args);
-    if is_new {
+    if is_first(&round.inventory, args) {
         session.allow_older();
         session.note_empty_cloud().await?;
     } else if args.allow_older {
@@ -189,7 +194,11 @@ fn intended_plan(session: &Session, round: &Round, args: &UpArgs) -> Plan {
 /// Returns why applications need a deploy after this run, if they do.
 fn redeploy_notice(session: &Session, inventory: &Inventory, args: &UpArgs) -> Option<String> {
     let fleet = &session.spec().fleet;
-    let lost = routes::lost_store(fleet, inventory).filter(|_| args.is_replacement);
+    // A new platform has no store either. Its database comes up only shortly before that.
+    let has_database = |node: &NodeName| inventory.observation(node.as_str(), POSTGRES).is_some();
+    let has_lost_one =
+        args.is_replacement || args.restore || inventory.nodes.keys().any(has_database);
+    let lost = routes::lost_store(fleet, inventory).filter(|_| has_lost_one);
     lost.or_else(|| routes::new_cache_addresses(fleet, inventory))
 }
 
@@ -218,18 +227,6 @@ async fn settle(
     supabase::report_access(session).await;
     let inventory = if prepared > 0 { session.observe().await? } else { inventory };
     Ok(wait_for_replicas(session, inventory, cancel).await)
-}
-
-/// Fails if an application's key can access the backups. The check runs on this machine, because
-/// the nodes may not exist yet.
-async fn refuse_open_backups(session: &Session, args: &UpArgs) -> Result<(), CommandError> {
-    // A replacement has deleted its server already, and must not stop halfway.
-    if args.allow_open_backups || args.is_replacement {
-        return Ok(());
-    }
-
-    let apps: Vec<_> = session.spec().fleet.apps.values().collect();
-    open_backups::refuse(session, &LocalHost::new("this machine"), None, &apps).await
 }
 
 /// Asks the operator to confirm each deletion in the plan, if the terminal is interactive and

@@ -177,12 +177,8 @@ fn has_supabase(vault: &Vault) -> bool {
 
 /// Returns a sentence with the secrets that other providers have issued, if there are any.
 fn providers(vault: &Vault) -> Option<String> {
-    let is_issued = |secret: &SecretFacts<'_>| {
-        matches!(
-            secret.kind,
-            SecretKind::Issued(_) | SecretKind::MailPassword | SecretKind::BucketKey
-        )
-    };
+    let is_issued =
+        |secret: &SecretFacts<'_>| secret.kind.is_issued() || *secret.kind == SecretKind::InValue;
     let names: Vec<&str> = vault.secrets().filter(is_issued).map(|secret| secret.name).collect();
     (!names.is_empty()).then(|| format!("{PROVIDERS}: {}.", names.join(", ")))
 }

@@ -99,7 +99,7 @@ fn a_real_cloud_gets_no_image_with_a_stand_in_in_any_stage() {
     shell(&place, &format!("{MAKE} {STAND_IN}")).succeeds();
     let build = ["--endpoint", "https://cloud.invalid/v1", "deploy", "--build-only", "staged"];
 
-    let stages = "FROM only-a-test:1 AS first\nFROM scratch\nCOPY --from=first /file /\n";
+    let stages = "FROM localhost/ennead-stand-in-only-a-test:1 AS first\nFROM scratch\nCOPY --from=first /file /\n";
     place.put("app/Dockerfile", stages);
     let (for_lab, for_cloud) = (place.ennead(&build[2..]), place.ennead(&build));
     place.put("app/Dockerfile", "FROM scratch\nCOPY Dockerfile /\n");

@@ -3,7 +3,7 @@
 use super::checks::Checks;
 use super::lab::{Platform, TestLab, wait_until};
 use super::recover::wait_for_a_backup;
-use crate::support::{Place, larger_seed, preset};
+use crate::support::{Answer, Place, larger_seed, preset};
 
 const BUCKET: &str = "\n[components.backup]\nbucket = \"backup\"\n\n[buckets.backup]\n";
 /// The node that makes the backups while it runs.
@@ -44,7 +44,28 @@ pub(super) fn checks() -> Checks {
         assert_eq!(sql(lab, "TABLE notes"), "keep me\n");
     });
 
+    checks.run("a backup is made and restored while a third of the requests get 503", |lab| {
+        with_fault(lab, "busy-buckets --one-in 3", "backup create").succeeds();
+        with_fault(lab, "busy-buckets --one-in 3", "backup test").succeeds().prints("is whole");
+    });
+    // A backup takes a quarter of an hour at this pace.
+    checks.run("backups are listed while each request takes 6 s", |lab| {
+        with_fault(lab, "slow-buckets --ms 6000", "backup list").prints("restores to any time");
+    });
+    checks.run("a bucket that is down does not look empty", |lab| {
+        let listed = with_fault(lab, "busy-buckets", "backup list");
+        let listed = listed.prints("503").prints("if the repository is slow or down, try again");
+        assert!(!listed.out.contains("no backup"), "{listed:?}");
+    });
     checks
+}
+
+/// Runs a command while the buckets have a fault.
+fn with_fault(lab: &TestLab, fault: &str, line: &str) -> Answer {
+    lab.run(&format!("lab fault api {fault}")).succeeds();
+    let answer = lab.run(line);
+    lab.run("lab fault clear").succeeds();
+    answer
 }
 
 /// Uses a lab of its own, whose buckets are all in one project.
@@ -52,10 +73,11 @@ fn refuse_an_open_key(_: &TestLab) {
     let platform = preset("compact").split("[apps.").next().unwrap();
     let place = Place::with_lab("project", &[platform, TWO_BUCKETS].concat(), &["--one-project"]);
 
-    // Right after this check, `up` asks the cloud. The fault stops it there, so it boots no
+    // Right after this check, `up` changes the cloud. The fault stops it there, so it boots no
     // servers.
     let up = |arguments: &[&str]| {
-        let fault = "lab fault api refuse --path /networks --code unauthorized --times 99";
+        let fault =
+            "lab fault api refuse --method POST --path /networks --code unauthorized --times 99";
         place.ennead(&fault.split(' ').collect::<Vec<_>>()).succeeds();
         place.ennead(&[&["up"], arguments].concat())
     };

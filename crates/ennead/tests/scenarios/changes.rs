@@ -59,6 +59,8 @@ pub(super) fn checks() -> Checks {
     checks.run("a retired password stays retired", retire_a_password);
     checks.run("the migration of a killed deploy is still cancelled", kill_a_deploy);
     checks.run("a key that opens the backups is not deployed", open_the_backups);
+    checks
+        .run("a bucket that is down stops only a key that is new", deploy_while_the_bucket_is_down);
     checks.run("pods follow the name servers of their node", change_name_servers);
     checks.run("a full cache names the application", fill_the_cache);
     checks.run("a deploy adds a plain Redis, which evicts no keys of others", add_a_cache);
@@ -197,6 +199,31 @@ fn open_the_backups(lab: &TestLab) {
     lab.place.put("ennead.toml", &spec);
     lab.run("lab up --one-project=false").succeeds();
     refused.expect_error("moved could delete the backups").expect_hint("another project");
+}
+
+fn deploy_while_the_bucket_is_down(lab: &TestLab) {
+    let spec = lab.place.spec();
+    let buckets = "[components.backup]\nbucket = \"backup\"\n[buckets.backup]\n[buckets.files]\n";
+    let with_key = spec.replace("[apps.moved]\n", "[apps.moved]\nbucket = \"files\"\n");
+    lab.place.put("ennead.toml", &(with_key + buckets));
+    let deploy = |fault: &str| {
+        lab.run(&format!("lab fault api busy-buckets {fault}")).succeeds();
+        let answer = lab.run("deploy moved");
+        lab.run("lab fault clear").succeeds();
+        answer
+    };
+
+    let (untested, sometimes, known) = (deploy(""), deploy("--one-in 3"), deploy(""));
+    lab.place.ennead_with_input(&["secret", "set", "files-s3"], "another-key").succeeds();
+    let changed = deploy("");
+    lab.put_spec_back(&spec);
+    lab.run("deploy moved").succeeds();
+
+    for refused in [untested, changed] {
+        refused.expect_error("503 SlowDown").expect_hint("try again later");
+    }
+    sometimes.succeeds();
+    known.succeeds().says("going on, because this key has passed before");
 }
 
 fn change_name_servers(lab: &TestLab) {

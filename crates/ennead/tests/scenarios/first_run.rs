@@ -1,6 +1,8 @@
 //! `ennead drill new-project` in a lab that is as slow as the cloud, and has a new account's
 //! limits.
 
+use std::io::{Read as _, Write as _};
+use std::net::TcpListener;
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
@@ -14,6 +16,15 @@ use crate::support::preset;
 const LIKE_THE_CLOUD: &[&str] = &["--pace", "real", "--limits", "new-account"];
 const TRUSTED: &str = "etc/ssl/certs/ca-certificates.crt";
 
+/// What the operator's own spec lends to the run.
+const LENT: &str = r#"
+[components.backup]
+bucket = "backup"
+[buckets.backup]
+[components.prometheus]
+webhooks = ["http://RECEIVER/{secret}"]
+"#;
+
 pub(super) fn checks() -> Checks {
     // The command writes its own spec.
     let platform = Platform::with_options("first-run", preset("starter"), LIKE_THE_CLOUD);
@@ -21,23 +32,52 @@ pub(super) fn checks() -> Checks {
     checks.run("every step passes, and nothing is left", |lab| {
         let ca = AcmeCa::start(lab);
         let args = ["drill", "new-project", "--domain", "example.org", "--yes", "--acme-directory"];
-        let args = [&args[..], &[&ca.directory]].concat();
+        let args = [&args[..], &[&ca.directory, "--like", "ennead.toml"]].concat();
+
+        let tables = LENT.replace("RECEIVER", &start_a_receiver(&ca.address));
+        lab.place.put("ennead.toml", &(lab.place.spec() + &tables));
+        lab.place.ennead(&args).expect_error("alerts-webhook is not set");
+        for name in ["alerts-webhook", "backup-s3"] {
+            lab.place.ennead_with_input(&["secret", "set", name], "only-for-tests").succeeds();
+        }
 
         let answer = while_servers_trust(lab, &ca.certificate, || lab.place.ennead(&args));
         print!("{}{}", answer.err, answer.out);
 
         let answer = answer.succeeds();
-        assert_eq!(answer.out.matches("passed").count(), 7);
+        assert_eq!(answer.out.matches("passed").count(), 9);
         assert!(answer.out.contains("from CN=Pebble"));
         assert_eq!(lab.place.servers(), []);
     });
     checks
 }
 
+/// Starts a webhook that accepts requests with the secret, until this process ends. Returns its
+/// address and port.
+fn start_a_receiver(address: &str) -> String {
+    let listener = TcpListener::bind((address, 0)).unwrap();
+    let bound = listener.local_addr().unwrap().to_string();
+    std::thread::spawn(move || {
+        for mut client in listener.incoming().flatten() {
+            let mut request = vec![0; 64 << 10];
+            let _ = client.read(&mut request);
+            let status = if request.starts_with(b"POST /only-for-tests ") { 200 } else { 403 };
+            let _ = write!(
+                client,
+                "HTTP/1.1 {status} -\r\nContent-Length: 0\r\nConnection: close\r\n\r\n"
+            );
+            let _ = std::io::copy(&mut client, &mut std::io::sink());
+        }
+    });
+    bound
+}
+
 /// An ACME CA on this machine, which resolves names at the lab's name server. It stops when
 /// dropped.
 struct AcmeCa {
     process: Child,
+    /// This machine's address in the lab.
+    address: String,
     directory: String,
     /// The certificate of its own HTTPS endpoint, in PEM.
     certificate: String,
@@ -69,7 +109,7 @@ impl AcmeCa {
             lab.place.program("pebble", &["-config", "pebble.json", "-dnsserver", name_server]);
         let process = pebble.stdout(Stdio::null()).spawn().unwrap();
         let directory = format!("https://{address}:14000/dir");
-        Self { process, directory, certificate: lab.place.get("acme.pem") }
+        Self { process, address, directory, certificate: lab.place.get("acme.pem") }
     }
 }
 
@@ -81,7 +121,11 @@ impl Drop for AcmeCa {
 }
 
 /// Adds a certificate to those that each server trusts, as soon as the server has a disk.
-fn while_servers_trust<T>(lab: &TestLab, certificate: &str, work: impl FnOnce() -> T) -> T {
+pub(super) fn while_servers_trust<T>(
+    lab: &TestLab,
+    certificate: &str,
+    work: impl FnOnce() -> T,
+) -> T {
     let (servers, is_done) = (lab.place.lab_dir().join("servers"), AtomicBool::new(false));
     let add = || {
         while !is_done.load(Ordering::Relaxed) {

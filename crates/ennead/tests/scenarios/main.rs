@@ -31,6 +31,7 @@ mod drills;
 mod drivers;
 mod europe;
 mod examples;
+mod first_day;
 mod first_run;
 mod flood;
 mod fresh_debian;
@@ -85,6 +86,7 @@ mod volumes;
 mod vpn;
 mod web;
 mod without_tls;
+mod worst_day;
 
 use std::process::ExitCode;
 
@@ -116,6 +118,8 @@ const SCENARIOS: &[Scenario] = &[
     ("on-call", on_call::checks),
     ("acceptance", acceptance::checks),
     ("first-run", first_run::checks),
+    ("first-day", first_day::checks),
+    ("worst-day", worst_day::checks),
     ("harm", harm::checks),
     ("laptop", laptop::checks),
     ("move-in", move_in::checks),

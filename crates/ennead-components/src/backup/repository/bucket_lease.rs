@@ -7,21 +7,21 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ennead_host::clock::{now, pause_for};
+use ennead_host::clock::{Stopwatch, now, pause_for, timeout};
 use ennead_host::{Command, Host};
 use serde::Deserialize;
 
 use super::disk_or_bucket::Store;
 use crate::backup::failure;
-use crate::backup::pgbackrest::{IO_TIMEOUT, pgbackrest};
+use crate::backup::pgbackrest::short;
 use crate::component::ComponentError;
 
 /// The directory of the writers' files, in the repository.
 const DIR: &str = "writers";
-/// Pause between two renewals, and the timeout of each request.
+/// Pause between two renewals.
 const RENEW: Duration = Duration::from_secs(30);
-/// A writer stops after this many renewals have failed in a row: within three minutes.
-const FAILURES_MAX: u32 = 3;
+/// A writer stops this long after its last successful renewal began, plus at most one pause.
+const HELD: Duration = Duration::from_mins(3);
 /// Age in seconds at which a file belongs to a writer that has stopped or died.
 const EXPIRED_S: i64 = 240;
 
@@ -36,8 +36,9 @@ type Writers = BTreeMap<String, i64>;
 
 struct Lease<'a> {
     host: &'a dyn Host,
-    stanza: &'a str,
     name: String,
+    /// pgBackRest with the bucket's settings.
+    command: Command,
 }
 
 /// Does work that changes the backups in the bucket. Returns `None` without beginning it while
@@ -50,19 +51,23 @@ pub(crate) async fn holding<T>(
     stanza: &str,
     work: impl Future<Output = T>,
 ) -> Result<Option<T>, ComponentError> {
-    let lease = Lease { host, stanza, name: now().as_nanosecond().to_string() };
+    let command = short(host, stanza, &[Store::S3.option()]).await?;
+    let lease = Lease { host, name: now().as_nanosecond().to_string(), command };
     // A bucket with versioning keeps each write, so do not write while waiting.
     if is_any_active(&lease.writers().await?, now().as_second()) {
         return Ok(None);
     }
 
+    let renewed = Stopwatch::start();
     lease.renew().await?;
-    let result = match lease.has_rival().await {
-        Ok(false) => tokio::select! {
-            output = Box::pin(work) => Ok(Some(output)),
-            lost = Box::pin(lease.until_lost()) => Err(lost),
-        },
-        other => other.map(|_| None),
+    if renewed.elapsed() > HELD {
+        return Err(failure("the bucket took too long to store a lease".to_owned()));
+    }
+
+    let alone = async { Ok(if lease.has_rival().await? { None } else { Some(work.await) }) };
+    let result = tokio::select! {
+        result = Box::pin(alone) => result,
+        lost = Box::pin(lease.until_lost(renewed)) => Err(lost),
     };
     lease.remove(&lease.name).await;
     result
@@ -74,7 +79,7 @@ fn is_any_active(writers: &Writers, time: i64) -> bool {
 
 impl Lease<'_> {
     fn command(&self) -> Command {
-        pgbackrest(self.stanza).args([&Store::S3.option(), IO_TIMEOUT]).deadline(RENEW)
+        self.command.clone()
     }
 
     async fn renew(&self) -> Result<(), ComponentError> {
@@ -83,16 +88,16 @@ impl Lease<'_> {
         Ok(())
     }
 
-    async fn until_lost(&self) -> ComponentError {
-        let mut failures = 0;
+    /// Renews the lease until that has failed for too long. `renewed` runs since the last renewal.
+    async fn until_lost(&self, mut renewed: Stopwatch) -> ComponentError {
+        let mut why = "no answer".to_owned();
         loop {
             pause_for(RENEW).await;
-            match self.renew().await {
-                Ok(()) => failures = 0,
-                Err(error) if failures + 1 == FAILURES_MAX => {
-                    return failure(format!("the bucket has stopped answering: {error}"));
-                }
-                Err(_) => failures += 1,
+            let attempt = Stopwatch::start();
+            match timeout(HELD.saturating_sub(renewed.elapsed()), self.renew()).await {
+                Some(Ok(())) => renewed = attempt,
+                Some(Err(error)) if renewed.elapsed() < HELD => why = error.to_string(),
+                _ => return failure(format!("the bucket has stopped answering: {why}")),
             }
         }
     }
@@ -140,7 +145,8 @@ mod tests {
     /// Returns whether the writer `1` has a rival if the bucket lists these files.
     async fn has_rival(files: &str) -> Option<bool> {
         let host = FakeHost::new("n1").answer("pgbackrest", 0, files);
-        let lease = Lease { host: &host, stanza: "shop", name: "1".to_owned() };
+        let lease =
+            Lease { host: &host, name: "1".to_owned(), command: Command::new("pgbackrest") };
         lease.has_rival().await.ok()
     }
 

@@ -80,33 +80,39 @@ async fn stanzas(
     info(host, stanza.into_iter().chain([store.option()]).collect()).await
 }
 
-/// Returns all databases with backups or WAL in the repositories of a node's settings.
-pub(crate) async fn known_databases(
-    host: &dyn Host,
-    stanza: &str,
-) -> Result<Vec<Database>, ComponentError> {
-    let all = Generations::of(host, Store::Disk.config(), None).await?;
-    let databases = all.info(host, stanza).await?.into_iter().flat_map(|stanza| stanza.db);
-    Ok(databases
-        .map(|it| Database { repository: all.part(it.repository).repository, ..it })
-        .collect())
+/// What all repositories of a database node hold.
+#[derive(Default)]
+pub(crate) struct Overview {
+    /// The databases with backups or WAL.
+    pub(crate) databases: Vec<Database>,
+    /// The newest WAL by the repository's number: the generation, the database's number in it, and
+    /// the name of its last segment.
+    pub(crate) newest_wal: BTreeMap<usize, (u32, u64, String)>,
+    /// Why a repository cannot be read.
+    pub(crate) unreadable: Option<String>,
 }
 
-/// Returns the newest WAL in each repository of a node's settings, by the repository's number: the
-/// generation, the database's number in it, and the name of its last segment.
-pub(crate) async fn newest_wal(
-    host: &dyn Host,
-    stanza: &str,
-) -> Result<BTreeMap<usize, (u32, u64, String)>, ComponentError> {
-    let all = Generations::of(host, Store::Disk.config(), None).await?;
-    let mut newest = BTreeMap::new();
-    for archive in all.info(host, stanza).await?.into_iter().flat_map(|stanza| stanza.archive) {
-        let Some(segment) = archive.max else { continue };
-        let part = all.part(archive.database.repository);
-        let latest = newest.entry(part.repository).or_default();
-        *latest = (part.generation, archive.database.id, segment).max(std::mem::take(latest));
+impl Overview {
+    pub(crate) async fn of(host: &dyn Host, stanza: &str) -> Result<Self, ComponentError> {
+        let all = Generations::of(host, Store::Disk.config(), None).await?;
+        let stanzas = all.info(host, stanza).await?;
+        let unreadable = why_unreadable(&stanzas).map(str::to_owned);
+        let mut overview = Self { unreadable, ..Self::default() };
+
+        for Stanza { db, archive, .. } in stanzas {
+            for database in db {
+                let repository = all.part(database.repository).repository;
+                overview.databases.push(Database { repository, ..database });
+            }
+            for Archived { database, max, .. } in archive {
+                let Some(segment) = max else { continue };
+                let part = all.part(database.repository);
+                let latest = overview.newest_wal.entry(part.repository).or_default();
+                *latest = (part.generation, database.id, segment).max(std::mem::take(latest));
+            }
+        }
+        Ok(overview)
     }
-    Ok(newest)
 }
 
 /// Returns the name of the newest WAL segment of a cluster, in one of the repositories of a
@@ -164,18 +170,25 @@ pub(crate) async fn find(
     }))
 }
 
+fn why_unreadable(stanzas: &[Stanza]) -> Option<&str> {
+    let mut repositories = stanzas.iter().flat_map(|stanza| &stanza.repo);
+    let unreadable = repositories.find(|it| it.status.code == UNREADABLE)?;
+    Some(unreadable.status.message.trim())
+}
+
+/// Returns the error for a repository that cannot be read. pgBackRest has one status for all
+/// causes, so it must not guess.
+pub(crate) fn unreadable(why: &str) -> ComponentError {
+    failure(format!(
+        "a list of backups cannot be read: {why:.300}; if the repository is slow or down, try again, \
+         and otherwise see docs/guide/recover.md#the-list-cannot-be-read"
+    ))
+}
+
 /// Fails if a repository cannot be read and the others have no backups.
 fn require_readable(stanzas: &[Stanza]) -> Result<(), ComponentError> {
-    let mut repositories = stanzas.iter().flat_map(|stanza| &stanza.repo);
-    match repositories.find(|it| it.status.code == UNREADABLE) {
-        Some(Repository { status, .. }) if stanzas.iter().all(|it| it.backup.is_empty()) => {
-            let why = status.message.lines().next().unwrap_or_default();
-            let what = format!(
-                "no backup can be read: {why} `ennead backup repair` recovers destroyed backups; only \
-                 the secrets of the platform that made them can decrypt them"
-            );
-            Err(failure(what))
-        }
+    match why_unreadable(stanzas) {
+        Some(why) if stanzas.iter().all(|it| it.backup.is_empty()) => Err(unreadable(why)),
         _ => Ok(()),
     }
 }

@@ -14,7 +14,7 @@ use super::info::{Stanza, info};
 use super::passphrases::{DIRECTORY_PREFIX, Passphrase};
 use super::placement::REPOSITORY_DIRECTORY;
 use crate::backup::failure;
-use crate::backup::pgbackrest::{IO_TIMEOUT, LONG, pgbackrest};
+use crate::backup::pgbackrest::{LONG, pgbackrest, repository_setting, short};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::stall;
@@ -48,6 +48,8 @@ pub(crate) struct Generations {
     pub(crate) option: String,
     /// The newest first. Empty if there is only one, which the node's own settings describe.
     parts: Vec<Part>,
+    /// The one repository to read, if the settings have others too.
+    only: Option<usize>,
 }
 
 /// Returns a node's passphrases, the current one first.
@@ -57,13 +59,6 @@ pub(crate) async fn passphrases(host: &dyn Host) -> Result<Vec<Passphrase>, Comp
 
 async fn read(host: &dyn Host, path: &str) -> Result<String, HostError> {
     Ok(String::from_utf8_lossy(&host.read(path.into()).await?.unwrap_or_default()).into_owned())
-}
-
-/// Splits a line such as `repo2-path=/shop` into the number, the name and the value.
-fn repository_setting(line: &str) -> Option<(usize, &str, &str)> {
-    let (number, setting) = line.strip_prefix("repo")?.split_once('-')?;
-    let (name, value) = setting.split_once('=')?;
-    Some((number.parse().ok()?, name, value))
 }
 
 /// Returns the number and the path of the first repository in the settings at `config`.
@@ -117,7 +112,7 @@ impl Generations {
     ) -> Result<Self, ComponentError> {
         let passphrases = passphrases(host).await?;
         if passphrases.len() < 2 {
-            return Ok(Self { option: format!("--config={config}"), parts: Vec::new() });
+            return Ok(Self { option: format!("--config={config}"), parts: Vec::new(), only });
         }
         Self::with(host, config, only, &passphrases).await
     }
@@ -147,7 +142,7 @@ impl Generations {
         let (owner, group) = ("root".to_owned(), USER.to_owned());
         let file = FileWrite { path: path.into(), content: text.into(), owner, group, mode: 0o640 };
         host.write(&file).await?;
-        Ok(Self { option, parts })
+        Ok(Self { option, parts, only: None })
     }
 
     pub(crate) fn are_several(&self) -> bool {
@@ -170,7 +165,9 @@ impl Generations {
         host: &dyn Host,
         stanza: &str,
     ) -> Result<Vec<Stanza>, ComponentError> {
-        info(host, vec![format!("--stanza={stanza}"), self.option.clone()]).await
+        let mut options = vec![format!("--stanza={stanza}"), self.option.clone()];
+        options.extend(self.only.map(|number| format!("--repo={number}")));
+        info(host, options).await
     }
 
     /// Returns the options for the current generation of a repository, and for each earlier one
@@ -265,7 +262,7 @@ pub(crate) async fn refuse_later(
 
     let root = root(&path);
     let options = [store.option(), format!("--repo{number}-path={root}")];
-    let list = pgbackrest(stanza).args(options).args([IO_TIMEOUT, "repo-ls"]);
+    let list = short(host, stanza, &options).await?.arg("repo-ls");
     let names = host.run_ok(&list).await?.stdout_text();
     let generation = |name: &str| name.strip_prefix(DIRECTORY_PREFIX)?.parse::<u32>().ok();
     match names.lines().filter_map(generation).max() {

@@ -2,22 +2,23 @@
 
 use std::time::Duration;
 
-use ennead_host::{Command, Host};
+use ennead_host::{Command, Host, HostError};
+use futures::future::try_join_all;
 use serde::Deserialize;
 
 use crate::backup::failure;
-use crate::backup::pgbackrest::IO_TIMEOUT;
+use crate::backup::pgbackrest::{one_by_one, timeout_s};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 
-/// Timeout for reading the state of all repositories if some do not answer.
+/// Timeout for reading the state of a bucket, or of all nodes if some do not answer.
 const INFO: Duration = Duration::from_mins(3);
 /// pgBackRest's code for a repository that it cannot read.
 pub(super) const UNREADABLE: u32 = 99;
 /// Its code for a repository that has never been set up.
 const MISSING: u32 = 1;
 
-#[derive(Deserialize)]
+#[derive(Default, Deserialize)]
 pub(crate) struct Stanza {
     #[serde(default)]
     pub(super) archive: Vec<Archived>,
@@ -151,11 +152,34 @@ pub(super) struct Stored {
     pub(super) delta: u64,
 }
 
+/// Reads the repositories that `options` select. If there are several, one that is too late counts
+/// as unreadable.
 pub(crate) async fn info(
     host: &dyn Host,
     options: Vec<String>,
 ) -> Result<Vec<Stanza>, ComponentError> {
-    let info = Command::new("pgbackrest").args(options).args([IO_TIMEOUT, "--output=json", "info"]);
+    let each = one_by_one(host, &options).await?;
+    if each.len() == 1 {
+        return ask(host, options).await;
+    }
+
+    let answers = each.into_iter().map(|options| async {
+        let key = options.last().and_then(|it| it.strip_prefix("--repo=")?.parse().ok());
+        match ask(host, options).await {
+            Err(ComponentError::Host(HostError::Deadline { .. })) => {
+                let status = Status { code: UNREADABLE, message: "no answer in time".to_owned() };
+                let repo = vec![Repository { key: key.unwrap_or_default(), status }];
+                Ok(vec![Stanza { repo, ..Stanza::default() }])
+            }
+            answer => answer,
+        }
+    });
+    Ok(try_join_all(answers).await?.into_iter().flatten().collect())
+}
+
+async fn ask(host: &dyn Host, options: Vec<String>) -> Result<Vec<Stanza>, ComponentError> {
+    let timeout = format!("--io-timeout={}", timeout_s(host, &options).await?);
+    let info = Command::new("pgbackrest").args(options).args([&timeout, "--output=json", "info"]);
     let info = info.user(USER).deadline(INFO);
 
     // pgBackRest's messages contain newlines, which JSON does not allow.

@@ -12,7 +12,7 @@ use super::disk_or_bucket::Store;
 use super::setup::adopting;
 use super::{bucket_lease, generations};
 use crate::backup::failure;
-use crate::backup::pgbackrest::{IO_TIMEOUT, LONG, pgbackrest};
+use crate::backup::pgbackrest::{LONG, short};
 use crate::component::ComponentError;
 use crate::postgres::USER;
 use crate::stall;
@@ -96,8 +96,8 @@ pub(crate) async fn requested(
     in_turn(host, stanza, || async {
         if full {
             // The repository may belong to an earlier platform with the same name.
-            let adopt = [&Store::S3.option(), IO_TIMEOUT, adopting(host, stanza, Store::S3).await?];
-            host.run_ok(&pgbackrest(stanza).args(adopt)).await?;
+            let adopt = adopting(host, stanza, Store::S3).await?;
+            host.run_ok(&short(host, stanza, &[Store::S3.option()]).await?.arg(adopt)).await?;
         }
         into_bucket(host, stanza, if full { "full" } else { "diff" }).await
     })

@@ -10,15 +10,21 @@ use super::disk_or_bucket::Store;
 use super::generations::{self, Generations};
 use super::info::Stanza;
 use crate::backup::failure;
-use crate::backup::pgbackrest::{IO_TIMEOUT, pgbackrest};
+use crate::backup::pgbackrest::short;
 use crate::component::ComponentError;
 
-/// How long to wait for the database nodes.
-const DEADLINE: Duration = Duration::from_secs(170);
 /// pgBackRest's status if a repository belongs to another database.
 const OTHER_DATABASE: i32 = 28;
 /// Initial pause between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// Returns how long to wait for the database nodes, and for a bucket.
+fn deadline(store: Store) -> Duration {
+    match store {
+        Store::Disk => Duration::from_secs(170),
+        Store::S3 => Duration::from_mins(10),
+    }
+}
 
 /// Sets up the current generation of a repository, and starts its first backup.
 pub(crate) async fn create_stanza(
@@ -56,8 +62,8 @@ async fn is_of_another_database(
         }
 
         // In a repository that exists, this only compares.
-        let compare = pgbackrest(stanza).args([&one.option, IO_TIMEOUT, "stanza-create"]);
-        let compared = wait_until(DEADLINE, PAUSE, || async {
+        let compare = short(host, stanza, &[one.option]).await?.arg("stanza-create");
+        let compared = wait_until(deadline(store), PAUSE, || async {
             match host.run_ok(&compare).await {
                 Ok(_) => Ok(false),
                 Err(HostError::Status { status: OTHER_DATABASE, .. }) => Ok(true),
@@ -84,7 +90,7 @@ async fn backup_files(
     stanza: &str,
     store: Store,
 ) -> Result<String, ComponentError> {
-    let list = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-ls"]);
+    let list = short(host, stanza, &[store.option()]).await?.arg("repo-ls");
     let list = list.arg(format!("backup/{stanza}"));
     Ok(host.run_ok(&list).await?.stdout_text())
 }
@@ -103,7 +109,7 @@ pub(crate) async fn adopting(
     if backup_files(host, stanza, store).await?.trim().is_empty() {
         // `stanza-create` cannot resume an interrupted run. Without a backup, archived WAL is
         // useless.
-        let remove = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, "repo-rm", "--recurse"]);
+        let remove = short(host, stanza, &[store.option()]).await?.args(["repo-rm", "--recurse"]);
         host.run_ok(&remove.arg(format!("archive/{stanza}"))).await?;
     }
     Ok("stanza-create")
@@ -117,8 +123,8 @@ pub(crate) async fn adopt(
     store: Store,
 ) -> Result<(), ComponentError> {
     let subcommand = adopting(host, stanza, store).await?;
-    let command = pgbackrest(stanza).args([&store.option(), IO_TIMEOUT, subcommand]);
-    let registered = wait_until(DEADLINE, PAUSE, || async {
+    let command = short(host, stanza, &[store.option()]).await?.arg(subcommand);
+    let registered = wait_until(deadline(store), PAUSE, || async {
         let run = host.run_ok(&command);
         // Until a repository is created, nobody else can write to it.
         let result = if store == Store::S3 && subcommand != "stanza-create" {

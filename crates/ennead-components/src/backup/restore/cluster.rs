@@ -28,12 +28,13 @@ use ennead_database::Identifier;
 use ennead_database::superuser::Request;
 use ennead_host::clock::{now, wait_until};
 use ennead_host::{Command, FileWrite, Host, environment};
+use futures::future::select_ok;
 use serde::{Deserialize, Serialize};
 
 use super::restore_test::DATABASES;
 use super::scratch_database::{Restored, Scratch};
-use crate::backup::pgbackrest::{IO_TIMEOUT, LONG, pgbackrest};
-use crate::backup::repository::contents::{Source, TRIES, known_databases, newest_wal};
+use crate::backup::pgbackrest::{LONG, one_by_one, short};
+use crate::backup::repository::contents::{Overview, Source, TRIES, unreadable};
 use crate::backup::wal::archive::Target;
 use crate::backup::{NAME, failure};
 use crate::component::ComponentError;
@@ -47,7 +48,7 @@ const REPORT_PATH: &str = "/var/lib/ennead/restore.json";
 const PATRONI_UNIT: &str = "patroni.service";
 
 /// How long the last WAL may take to arrive in a repository.
-const ARCHIVED: Duration = Duration::from_mins(3);
+const ARCHIVED: Duration = Duration::from_mins(5);
 /// How long a node's database may take to stop or start.
 const SWITCHED: Duration = Duration::from_mins(5);
 /// How long a started database may take to become the primary.
@@ -79,8 +80,8 @@ const DROP_KEPT_WAL: &str = "SELECT slot_name, pg_drop_replication_slot(slot_nam
 const HAS_TABLES: &str = "SELECT EXISTS (SELECT FROM pg_class WHERE relkind IN ('r', 'p') AND \
     relnamespace NOT IN ('pg_catalog'::regnamespace, 'information_schema'::regnamespace))";
 
-const UNCHANGED: &str = "the database is unchanged; `ennead backup list` shows what can be restored. If backups were \
-    deleted or damaged, `ennead backup repair` recovers them";
+const UNCHANGED: &str = "the database is unchanged; `ennead backup list` shows what can be restored. If a repository \
+    was slow or down, try again. Backups that somebody has deleted or damaged need `ennead backup repair`";
 
 /// A restore: the arguments of its steps on database nodes.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -157,7 +158,19 @@ pub async fn archive_last_changes(primary: &dyn Host, stanza: &str) -> Result<()
     let switch = query("SELECT pg_walfile_name(pg_switch_wal())");
     let segment = primary.run_ok(&switch).await?.stdout_text().trim().to_owned();
 
-    let get = pgbackrest(stanza).args([IO_TIMEOUT, "archive-get", &segment, "/dev/null"]);
+    let each = one_by_one(primary, &[]).await?;
+    let waits = each.iter().map(|options| Box::pin(wait_for(primary, stanza, options, &segment)));
+    select_ok(waits).await.map(drop)
+}
+
+/// Waits until one of the repositories that `options` select has a segment.
+async fn wait_for(
+    primary: &dyn Host,
+    stanza: &str,
+    options: &[String],
+    segment: &str,
+) -> Result<(), ComponentError> {
+    let get = short(primary, stanza, options).await?.args(["archive-get", segment, "/dev/null"]);
     let is_archived = wait_until(ARCHIVED, PAUSE, || async {
         let output = primary.run(&get).await.map_err(|error| error.to_string())?;
         let message = output.stderr_tail();
@@ -331,14 +344,20 @@ impl Restore {
     /// The problem with each repository. The running database is unchanged.
     async fn prepare(&self, host: &dyn Host) -> Result<String, ComponentError> {
         let mut problems = Vec::new();
-        let mut repositories = self.survivors(host).await?;
+        let overview = Overview::of(host, &self.stanza).await?;
+        let mut repositories = self.survivors(host, &overview).await?;
         if repositories.is_empty() {
+            // The others would only have the backups of a new, empty database.
+            if let (None, Some(why)) = (self.target, &overview.unreadable)
+                && matches!(in_use(host).await, Ok(None))
+            {
+                return Err(unreadable(why));
+            }
             repositories = (1..=self.repositories).collect();
         }
         if self.target.is_none() {
             // Some repositories may lack the last WAL.
-            let newest = newest_wal(host, &self.stanza).await?;
-            repositories.sort_by_key(|number| Reverse(newest.get(number).cloned()));
+            repositories.sort_by_key(|number| Reverse(overview.newest_wal.get(number)));
         }
 
         for skipped in 0..TRIES {
@@ -359,14 +378,27 @@ impl Restore {
         Err(failure(format!("nothing was restored: {}", problems.join("; "))))
     }
 
-    /// Returns the numbers of the repositories whose data all belongs to databases other than the
-    /// node's own. After the loss of all servers, these repositories still have the old data.
+    /// Returns whether a repository has survived the loss of all servers.
     ///
     /// # Errors
-    /// No repository answers.
-    pub async fn survivors(&self, host: &dyn Host) -> Result<Vec<usize>, ComponentError> {
+    /// No such repository is known, but one cannot be read.
+    pub async fn has_survivor(&self, host: &dyn Host) -> Result<bool, ComponentError> {
+        let overview = Overview::of(host, &self.stanza).await?;
+        let has_one = !self.survivors(host, &overview).await?.is_empty();
+        match &overview.unreadable {
+            Some(why) if !has_one => Err(unreadable(why)),
+            _ => Ok(has_one),
+        }
+    }
+
+    /// Returns the numbers of the repositories whose data all belongs to databases other than the
+    /// node's own. After the loss of all servers, these repositories still have the old data.
+    async fn survivors(
+        &self,
+        host: &dyn Host,
+        Overview { databases, .. }: &Overview,
+    ) -> Result<Vec<usize>, ComponentError> {
         let own_system = self.identifier(host, &self.data).await?;
-        let databases = known_databases(host, &self.stanza).await?;
 
         let mut survivors = Vec::new();
         for repository in 1..=self.repositories {

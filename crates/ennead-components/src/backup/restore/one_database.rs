@@ -13,7 +13,7 @@ use serde::Deserialize;
 
 use super::scratch_database::Scratch;
 use crate::backup::failure;
-use crate::backup::pgbackrest::{LONG, pgbackrest};
+use crate::backup::pgbackrest::{LONG, pgbackrest, restore_timeout};
 use crate::backup::repository::contents::Found;
 use crate::component::ComponentError;
 use crate::postgres::{PLATFORM, USER};
@@ -63,7 +63,8 @@ impl Selection<'_> {
         backup: &Found,
     ) -> Result<LeftOut, ComponentError> {
         let path = format!("backup/{stanza}/{}/backup.manifest", backup.label);
-        let get = pgbackrest(stanza).args(&backup.own).args(["--io-timeout=10", "repo-get", &path]);
+        let timeout = restore_timeout(host, &backup.own).await?;
+        let get = pgbackrest(stanza).args(&backup.own).args([&timeout, "repo-get", &path]);
         let manifest = stall::run_ok(host, &get.deadline(LONG)).await?.stdout_text();
         Ok(self.left_out_of(&manifest))
     }

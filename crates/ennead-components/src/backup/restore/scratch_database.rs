@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use super::one_database::{LeftOut, Selection, TOLERATE_EMPTY_PAGES};
 use super::scratch_space;
 use crate::backup::failure;
-use crate::backup::pgbackrest::{LONG, pgbackrest};
+use crate::backup::pgbackrest::{LONG, pgbackrest, restore_timeout};
 use crate::backup::repository::contents::{Source, find};
 use crate::backup::wal::archive::{Target, segment_number};
 use crate::backup::wal::drop_database;
@@ -318,7 +318,7 @@ impl Scratch {
             .args(&backup.with_wal)
             .args([format!("--set={}", backup.label), format!("--pg1-path={}", self.dir)])
             .args(left_out.options())
-            .arg("--io-timeout=10");
+            .arg(restore_timeout(host, &backup.own).await?);
         match (stop, target) {
             (Stop::Before(position), _) => {
                 restore = restore

@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::backup::failure;
-use crate::backup::pgbackrest::{IO_TIMEOUT, pgbackrest};
+use crate::backup::pgbackrest::short;
 use crate::backup::repository::disk_or_bucket::Store;
 use crate::backup::repository::generations::Generations;
 use crate::backup::repository::info::{Entry, Stanza};
@@ -103,7 +103,7 @@ async fn list(
     stanza: &str,
     arguments: &[&str],
 ) -> Result<BTreeMap<String, Listed>, ComponentError> {
-    let list = pgbackrest(stanza).args(options).args([IO_TIMEOUT, "--output=json", "repo-ls"]);
+    let list = short(host, stanza, options).await?.args(["--output=json", "repo-ls"]);
     let list = list.args(arguments.iter().copied()).deadline(LISTED);
     let output = host.run_ok(&list).await?;
     serde_json::from_slice(&output.stdout)
@@ -117,7 +117,7 @@ pub(crate) async fn remove_spares(
     options: &[String],
 ) -> Result<(), ComponentError> {
     for path in WalFiles::of_one(host, stanza, options).await?.spares() {
-        let remove = pgbackrest(stanza).args(options).args([IO_TIMEOUT, "repo-rm"]);
+        let remove = short(host, stanza, options).await?.arg("repo-rm");
         host.run_ok(&remove.arg(format!("archive/{stanza}/{path}"))).await?;
     }
     Ok(())
@@ -299,7 +299,7 @@ impl Timelines {
                 continue;
             };
 
-            let get = pgbackrest(stanza).arg(IO_TIMEOUT).args(get);
+            let get = short(host, stanza, get).await?;
             let continues = parent_timeline(&host.run_ok(&get).await?.stdout_text());
 
             let arrived = files.arrived[path];

@@ -83,7 +83,7 @@ async fn list(
     repositories: &[Repository<'_>],
     json: bool,
 ) -> Result<Exit, CommandError> {
-    let listed = look(session, repositories).await;
+    let listed = tell_while("reading the lists of backups", look(session, repositories)).await;
     if json {
         ui::json(&listed);
     } else {

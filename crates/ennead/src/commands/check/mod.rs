@@ -14,7 +14,7 @@ use crate::cli::CheckArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_findings;
-use crate::ui;
+use crate::{prerequisites, ui};
 
 /// Prints the findings, or the requested report. Errors among the findings determine the exit code.
 pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<Exit, CommandError> {
@@ -36,7 +36,8 @@ pub(crate) async fn run(global: &Global, args: &CheckArgs) -> Result<Exit, Comma
             && let Some(spec) = checked.spec()
         {
             let cloud = tell_while("asking the cloud", session::check_cloud(global, spec)).await?;
-            checked.findings.extend(cloud);
+            let own = Box::pin(prerequisites::check(global, spec)).await;
+            checked.findings.extend(cloud.into_iter().chain(own));
         }
 
         show_findings(global, args, &checked);

@@ -3,6 +3,7 @@
 //!
 //! Every step runs the commands that an operator would type, so the run tests exactly those.
 
+mod borrowed;
 mod platform;
 mod report;
 mod steps;
@@ -67,6 +68,7 @@ pub(crate) async fn run(global: &Global, args: &NewProjectArgs) -> Result<Exit, 
         let message = format!("{} STILL EXISTS in the cloud, and costs money", platform.name);
         return Err(CommandError::failed(message).hint(format!("run `{down}`")));
     }
+    platform.forget_secrets()?;
     report.print();
     ui::say(format!(
         "Please send us {}. It contains names and addresses, but no secrets.",

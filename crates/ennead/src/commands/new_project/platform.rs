@@ -7,11 +7,12 @@ use ennead_host::{environment, files};
 use ennead_model::entry::relative;
 use ennead_model::{Catalogue, components};
 use ennead_platform::Global;
-use ennead_platform::session::cloud_access;
+use ennead_platform::session::{OperatorVault, cloud_access};
 use ennead_spec::{Spec, parse_spec, preset};
 use secrecy::SecretString;
 use toml::{Table, Value, toml};
 
+use super::borrowed::Lender;
 use crate::cli::new_project::NewProjectArgs;
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -29,6 +30,12 @@ pub(super) struct Platform {
     /// A node of the database.
     pub(super) database_node: String,
     pub(super) authority: Authority,
+    /// The text of its spec, without what it has borrowed: that may contain secrets.
+    pub(super) own_spec: String,
+    /// Whether its backups also go to a bucket.
+    pub(super) has_bucket: bool,
+    /// Whether its alerts go anywhere.
+    pub(super) has_receiver: bool,
     pub(super) directory: Utf8PathBuf,
     /// The global options that point commands at this platform.
     pub(super) global: Global,
@@ -60,6 +67,11 @@ impl Platform {
             (None, None) => Authority::None,
         };
         let mut document = document(&name, args, global.endpoint.as_deref(), authority)?;
+        let own_spec = document.to_string();
+        let lender = args.like.as_ref().map(|path| Lender::open(global, path)).transpose()?;
+        if let Some(lender) = &lender {
+            lender.lend_tables(&mut document);
+        }
         let spec = parse(&document)?;
 
         // The platform only adds a name to an existing zone, which must never count as its own.
@@ -77,7 +89,10 @@ impl Platform {
 
         let database_node =
             spec.fleet.running(components::POSTGRES).next().map(|it| it.name.to_string());
-        Ok(Self {
+        let platform = Self {
+            own_spec,
+            has_bucket: spec.options.backup.bucket.is_some(),
+            has_receiver: spec.options.prometheus.has_receiver(),
             host: format!("{name}.{}", args.domain),
             name,
             database_node: database_node.unwrap_or_default(),
@@ -85,7 +100,20 @@ impl Platform {
             directory,
             global: Global { spec: path, ..global.clone() },
             token: access.token,
-        })
+        };
+
+        if let Some(Err(error)) = lender.map(|it| it.lend_secrets(&platform.global, &spec)) {
+            platform.discard()?;
+            return Err(error);
+        }
+        Ok(platform)
+    }
+
+    /// Removes the vault of a platform that is deleted, with any secrets that it has borrowed.
+    pub(super) fn forget_secrets(&self) -> Result<(), CommandError> {
+        files::remove(&OperatorVault::of_spec(&self.global)?.path())
+            .map(drop)
+            .or_exit(Exit::Internal)
     }
 
     /// Removes the files of a platform that was never built.

@@ -109,7 +109,7 @@ impl<'a> Report<'a> {
 
     /// Writes the report beside the spec, and returns its path.
     pub(super) fn write(&self) -> Result<Utf8PathBuf, CommandError> {
-        let Platform { global, directory, .. } = self.platform;
+        let Platform { global, directory, own_spec: spec, .. } = self.platform;
         let cloud = global.endpoint.as_deref().unwrap_or("the lab");
         let (version, today) = (env!("CARGO_PKG_VERSION"), clock::now().strftime("%Y-%m-%d"));
         let mut lines = vec![
@@ -121,7 +121,6 @@ impl<'a> Report<'a> {
             lines.push(format!("| {title} | {word} | {} | {note} |", took.as_secs()));
         }
 
-        let spec = files::read_text(&global.spec).or_exit(Exit::Internal)?.unwrap_or_default();
         lines.push(format!("\n## The spec\n\n```toml\n{spec}```\n"));
         lines.extend(self.transcript.iter().cloned());
 

@@ -7,19 +7,30 @@ use super::report::{Ending, Report};
 use super::visitor::{expect_the_page, wait_for_certificate};
 
 const ROWS: &str = "1000";
+const NOT_GIVEN: &str = "--like names no spec with one";
 
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Step {
     Build,
     Deploy,
     Certificate,
+    Alerts,
     PowerLoss,
+    Bucket,
     Restore,
     Replace,
 }
 
-pub(super) const STEPS: [Step; 6] =
-    [Step::Build, Step::Deploy, Step::Certificate, Step::PowerLoss, Step::Restore, Step::Replace];
+pub(super) const STEPS: [Step; 8] = [
+    Step::Build,
+    Step::Deploy,
+    Step::Certificate,
+    Step::Alerts,
+    Step::PowerLoss,
+    Step::Bucket,
+    Step::Restore,
+    Step::Replace,
+];
 
 impl Step {
     pub(super) fn title(self) -> &'static str {
@@ -28,6 +39,8 @@ impl Step {
             Self::Deploy => "deploy an application",
             Self::Certificate => "get its certificate",
             Self::PowerLoss => "cut power to servers",
+            Self::Alerts => "send an alert",
+            Self::Bucket => "back up to the bucket",
             Self::Restore => "restore a dropped table",
             Self::Replace => "replace a database node",
         }
@@ -46,7 +59,11 @@ impl Step {
                 return Ending::Skipped("no public CA reaches the lab");
             }
             Self::Certificate => wait_for_certificate(platform, report).await,
+            Self::Alerts if !platform.has_receiver => return Ending::Skipped(NOT_GIVEN),
+            Self::Alerts => alert(report).await,
             Self::PowerLoss => power_loss(report).await,
+            Self::Bucket if !platform.has_bucket => return Ending::Skipped(NOT_GIVEN),
+            Self::Bucket => back_up(platform, report).await,
             Self::Restore => restore(platform, report).await,
             Self::Replace => replace(platform, report).await,
         };
@@ -72,6 +89,17 @@ async fn deploy(platform: &Platform, report: &mut Report<'_>) -> StepResult {
     report.run_ok(&["deploy"]).await?;
     expect_the_page(platform).await?;
     Ok(String::new())
+}
+
+async fn alert(report: &mut Report<'_>) -> StepResult {
+    report.run_ok(&["alerts", "test"]).await?;
+    Ok("each receiver has accepted it".to_owned())
+}
+
+async fn back_up(platform: &Platform, report: &mut Report<'_>) -> StepResult {
+    report.run_ok(&["backup", "create"]).await?;
+    report.run_ok(&["backup", "verify"]).await?;
+    Ok(format!("its directory {} stays in the bucket", platform.name))
 }
 
 async fn power_loss(report: &mut Report<'_>) -> StepResult {

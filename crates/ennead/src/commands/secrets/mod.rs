@@ -39,6 +39,8 @@ struct Listed<'a> {
     since: Option<String>,
     /// Whole days since then.
     age_days: Option<i64>,
+    /// Whether another service issues it, and nobody has set it yet.
+    unset: bool,
     /// Whether `up` can change it on a running platform.
     can_change: bool,
 }
@@ -61,6 +63,7 @@ pub(crate) async fn run(
         }
         SecretsCommand::Rotate { name: Some(name), .. } => {
             refuse_immutable(name)?;
+            refuse_issued(&vault.open(false)?, name)?;
             let is_of_cache = vault.change(|vault, _| {
                 vault.rotate_secret(name, clock::now())?;
                 Ok(vault.secrets().any(|it| it.name == name && is_cache_secret(name, it.kind)))
@@ -84,6 +87,7 @@ fn list(vault: &Vault, json: bool) {
             purpose: secret.kind.to_string(),
             since: secret.since.map(|since| since.to_string()),
             age_days: *age_days,
+            unset: secret.is_unset,
             can_change: why_immutable(secret.name).is_none(),
         });
         return ui::json(&secrets.collect::<Vec<_>>());
@@ -91,7 +95,8 @@ fn list(vault: &Vault, json: bool) {
 
     let row = |(secret, age): &(SecretFacts<'_>, Option<i64>)| {
         let age = age.map_or_else(|| "unknown".to_owned(), |days| format!("{days} days"));
-        vec![secret.name.into(), Cell(age, Tone::Plain), Cell(secret.kind.to_string(), Tone::Plain)]
+        let age = if secret.is_unset { Cell("unset".to_owned(), Tone::Warn) } else { age.into() };
+        vec![secret.name.into(), age, Cell(secret.kind.to_string(), Tone::Plain)]
     };
     ui::table(&["SECRET", "AGE", "PURPOSE"], secrets.iter().map(row).collect());
 }
@@ -184,4 +189,12 @@ fn refuse_immutable(secret: &str) -> Result<(), CommandError> {
     let Some(why) = why_immutable(secret) else { return Ok(()) };
     let message = format!("{secret} cannot be changed on a running platform: {why}");
     Err(CommandError::usage(message).hint("nothing was changed"))
+}
+
+fn refuse_issued(vault: &Vault, name: &str) -> Result<(), CommandError> {
+    if vault.secrets().any(|it| it.name == name && it.kind.is_issued()) {
+        return Err(CommandError::usage(format!("{name} comes from another service"))
+            .hint(format!("get a new value there, and run `ennead secret set {name}`")));
+    }
+    Ok(())
 }
