@@ -83,6 +83,8 @@ fn start(node: &Node) -> Command {
         format!("RuntimeDirectory={UNIT}"),
         format!("StandardError=truncate:{LOG_PATH}"),
         "UMask=0077".to_owned(),
+        "MemoryMax=256M".to_owned(),
+        "TasksMax=256".to_owned(),
         // It ends by itself if the operator's machine goes away.
         format!("RuntimeMaxSec={}", ANSWERS_MAX.as_secs() + 40),
     ];
