@@ -24,8 +24,8 @@ const WORD_SIGNS: &str = "- _";
 /// mean nothing in the files that get it.
 const ISSUED_SIGNS: &str = "- _ . ~ + / = : @ % & ? , ; ! *";
 
-/// The beginning of a value that stands in for one that another service issues. The rest is random,
-/// so that the lab's buckets can take it as their key.
+/// The prefix of the placeholder for an unset secret. The rest is random, because the lab uses the
+/// placeholder as a bucket's key.
 const UNSET: &str = "unset-";
 
 /// The beginning of the secret key that Supabase's CLI gives every local project.
