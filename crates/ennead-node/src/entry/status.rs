@@ -171,7 +171,8 @@ mod tests {
 
         let mut status = board.0.into_inner().unwrap();
         status.require_health().unwrap();
-        let later = |s| Timestamp::from_second(now().as_second() + s).unwrap();
+        let begun = now().as_second();
+        let later = |s| Timestamp::from_second(begun + s).unwrap();
         status.at = later(70);
         let error = status.require_health().unwrap_err().to_string();
         assert_eq!(error, "a task: not done within 0 s; another: no token");
