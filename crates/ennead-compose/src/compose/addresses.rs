@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use super::Compose;
-use super::long_form::text;
+use super::long_form::{entries, text};
 use super::parts::{is_address, is_port_of, words};
 use super::service::Service;
 use super::template::Text;
@@ -60,6 +60,10 @@ pub(super) fn hosts(text: &str) -> Vec<Host<'_>> {
 
 impl Compose<'_> {
     pub(super) fn called(&self, host: &str) -> Option<&Service> {
+        // Compose also resolves SERVICE.NETWORK.
+        let mut networks = entries(&self.whole["networks"]).map(|(_, it)| text(&it["name"]));
+        let host = networks.find_map(|it| host.strip_suffix(it)?.strip_suffix('.')).unwrap_or(host);
+
         let mut links = self.services.iter().flat_map(|service| service.list("links"));
         let linked = links.find_map(|link| link.as_str()?.strip_suffix(host)?.strip_suffix(':'));
         self.services.iter().find(|service| service.is_called(linked.unwrap_or(host)))

@@ -3,7 +3,7 @@
 use super::Compose;
 use super::addresses::{LOCAL_HOSTS, hosts};
 use super::long_form::{entries, items, text};
-use super::parts::{is_address, words};
+use super::parts::{is_address, is_port_of, words};
 use super::secrets::is_boolean;
 use super::service::{Kind, Service};
 use super::template::{Piece, Text};
@@ -292,6 +292,16 @@ impl Compose<'_> {
             && self.called(&value.plain()).is_none()
     }
 
+    /// Returns whether a variable holds the port of a host that is now public, other than 443.
+    fn is_old_public_port(&self, app: &Service, name: &str, value: &str) -> bool {
+        let is_its_host = |(host, old): (&String, &Text)| {
+            (is_port_of(name, host) || name.strip_suffix("_PORT") == Some(host))
+                && self.with_public_host(app, host, old).is_some()
+        };
+        value.parse::<u16>().is_ok_and(|port| port != 443)
+            && app.environment.iter().any(is_its_host)
+    }
+
     /// Returns whether a value still has an address that was right only where Compose ran.
     pub(super) fn has_old_address(&self, app: &Service, name: &str, value: &Text) -> bool {
         let text = value.plain();
@@ -306,6 +316,7 @@ impl Compose<'_> {
             && !text.starts_with('/')
             && self.targets(name, value).is_empty();
         is_public
+            || self.is_old_public_port(app, name, &text)
             || is_local(&text) && (is_address(name) || holds_host(name))
             || hosts(&text).iter().any(|host| is_local(host.name))
             || self.names_published_port(app, name, &text)

@@ -491,3 +491,23 @@ fn the_time_to_stop_is_kept_up_to_an_hour() {
     with("2h").asks(&["was 7200 s"]);
     with("soon").asks(&["set `stop_seconds`"]);
 }
+
+#[test]
+fn the_port_of_a_host_that_became_public_is_asked_about() {
+    let with = |port: u16| {
+        import(&[&web(&format!("environment: [WEB_HOSTNAME=localhost, WEB_HOSTNAME_PORT={port}]"))])
+    };
+    with(8080).asks(&["the address in WEB_HOSTNAME_PORT"]);
+    with(443).asks(&[]);
+}
+
+#[test]
+fn a_service_is_also_known_with_the_name_of_its_network() {
+    let with = |host: &str| {
+        let web = web(&format!("environment: [SHOP_DB_HOST={host}]"));
+        let sql = "sql: { image: 'mariadb:11' }";
+        import(&[&web, &format!("{sql}\nnetworks: {{ default: {{ name: back }} }}")]).text
+    };
+    assert_eq!(with("sql.back"), with("sql"));
+    assert_ne!(with("sql.org"), with("sql"));
+}
