@@ -53,6 +53,11 @@ pub async fn carry_out(
     plan: &mut DeployPlan<'_>,
     options: Options<'_>,
 ) -> Result<(), CommandError> {
+    if session.find_nodes().await?.cloud.servers.is_empty() {
+        let message = format!("{} has no servers yet", session.spec().platform);
+        return Err(CommandError::usage(message).hint("run `ennead up` first"));
+    }
+
     // Building needs no lock, so others can change the platform in the meantime.
     let built = image::make_all(global, session.spec(), &plan.apps, Some(session.vault())).await?;
     let mut versions = Vec::new();

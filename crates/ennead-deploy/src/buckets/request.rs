@@ -82,7 +82,10 @@ impl Answer {
                 format!("set the key's secret part: ennead secret set {secret}")
             }
             "InvalidAccessKeyId" => format!("check `key` in [buckets.{name}]"),
-            "NoSuchBucket" => format!("create the bucket {} at your provider", bucket.bucket),
+            "NoSuchBucket" => format!(
+                "create the bucket {} at your provider; one for backups needs object lock from the start",
+                bucket.bucket
+            ),
             _ => format!(
                 "check [buckets.{}], the secret {secret}, and the key's rights",
                 bucket.name

@@ -43,7 +43,8 @@ pub(super) async fn check(
     let zones = zones.iter().filter(|zone| relative(&dns.name, &zone.name).is_some());
     let (domain, servers, sets) = match (zones.max_by_key(|zone| zone.name.len()), &dns.make_zone) {
         (Some(zone), _) if zone.authoritative_nameservers.delegation_status != "valid" => {
-            let servers = zone.authoritative_nameservers.assigned.join(", ");
+            let servers = zone.authoritative_nameservers.assigned.iter();
+            let servers = servers.map(|it| it.trim_end_matches('.')).collect::<Vec<_>>().join(", ");
             (&zone.name, servers, client.all_rrsets(zone.id).await?)
         }
         (None, Some(name)) => {
@@ -73,7 +74,7 @@ fn finding(place: String, domain: &str, servers: &str, lost: Option<&[String]>) 
     }
 
     let risk = if lost.is_some() {
-        "none of the usual records for mail or a website would be lost, but others may"
+        "we found no record for mail or a website that delegating it would lose, but cannot see all records"
     } else {
         "its present records could not be looked up"
     };

@@ -16,7 +16,7 @@ use ennead_components::backup::restore::restore_test::{Outcome, Proof, prove_now
 use ennead_components::backup::wal::archive::Gap;
 use ennead_components::volume_backup;
 use ennead_host::clock;
-use ennead_model::NodeName;
+use ennead_model::{NodeName, components};
 use ennead_platform::backups::{Listed, back_up, copy_nodes, host, look, maker, repositories};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::restore_target::parse_time;
@@ -169,6 +169,12 @@ fn unchecked_text(indexes: &[String]) -> String {
 
 /// Checks all repositories in parallel, because each works on its own node.
 async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandError> {
+    let has_disks = session.spec().fleet.running(components::BACKUP).next().is_some();
+    if has_disks && session.spec().options.backup.bucket.is_some() {
+        ui::say(
+            "This tests the repositories on nodes. `ennead backup verify` also checks the bucket.",
+        );
+    }
     say_with_time("restoring the newest backup of each repository, and checking every table");
     let proofs = join_all(names.iter().map(|name| async move {
         // The proof runs the node's own ennead binary, so update that first if it is older.
