@@ -25,5 +25,8 @@ pub use copies::{common_length, continued};
 pub use keepers::{KEEPERS, keepers};
 pub use log::{AuditLog, LogError};
 pub use record::{Event, FORMAT_VERSION, GENESIS, Head, Record, Tally, Verdict, Who, head_of};
-pub use runs::{Ending, FOUND_EMPTY, Outdated, Run, outdated, runs, since_deletion};
+pub use runs::{
+    Ending, FOUND_EMPTY, Outdated, Run, UNATTENDED_UPDATE, UPDATE, outdated, runs, since_deletion,
+    unfinished_update,
+};
 pub use verify::{Problem, Wrong, read_chain};

@@ -4,7 +4,7 @@ use ennead_model::Digest;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::record::{Event, Record, Tally, Who};
+use crate::record::{Event, Record, Tally, Verdict, Who};
 
 /// How a run ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -100,6 +100,27 @@ pub fn since_deletion(runs: &[Run]) -> &[Run] {
     deletion.and_then(|at| runs.get(at + 1..)).unwrap_or(runs)
 }
 
+/// The name of a run of `ennead node update`.
+pub const UPDATE: &str = "update";
+/// The name of a run in which `ennead node update --unattended` updates and watches one node.
+pub const UNATTENDED_UPDATE: &str = "unattended update";
+
+/// Returns the unattended update that has not succeeded, unless a person has finished an update
+/// since. It may still be running.
+pub fn unfinished_update(runs: &[Run]) -> Option<&Run> {
+    let mut unfinished = None;
+    for run in since_deletion(runs) {
+        let is_done =
+            matches!(&run.ending, Ending::Ended { tally, .. } if tally.verdict == Verdict::Done);
+        match run.command.as_str() {
+            UNATTENDED_UPDATE if !is_done => unfinished = Some(run),
+            UPDATE if is_done => unfinished = None,
+            _ => {}
+        }
+    }
+    unfinished
+}
+
 /// What the next `up` would revert, with the run that rolled out the newer version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outdated<'a> {
@@ -145,6 +166,25 @@ mod tests {
             secrets_revision: Some(secrets),
             plans: Vec::new(),
             ending: Ending::Unknown,
+        }
+    }
+
+    #[test]
+    fn only_a_finished_update_by_a_person_clears_an_unattended_one() {
+        let ended = |command, verdict| {
+            let tally = Tally { verdict, steps: 1, changed: 1, failed: 0, not_started: 0 };
+            let ending = Ending::Ended { at: Timestamp::UNIX_EPOCH, tally };
+            Run { ending, ..run(command, "a", 1) }
+        };
+        assert_eq!(unfinished_update(&[ended(UNATTENDED_UPDATE, Verdict::Done)]), None);
+
+        for stopped in [run(UNATTENDED_UPDATE, "a", 1), ended(UNATTENDED_UPDATE, Verdict::Failed)] {
+            let mut runs = vec![ended(UPDATE, Verdict::Done), stopped.clone()];
+            runs.extend([ended("up", Verdict::Done), ended(UPDATE, Verdict::Cancelled)]);
+            assert_eq!(unfinished_update(&runs), Some(&stopped));
+
+            runs.push(ended(UPDATE, Verdict::Done));
+            assert_eq!(unfinished_update(&runs), None);
         }
     }
 

@@ -78,7 +78,7 @@ pub(crate) async fn reset_guards(session: &Session) -> Result<(), CommandError> 
 }
 
 /// Waits until the whole platform is healthy.
-pub(crate) async fn healthy(session: &Session) -> Result<(), CommandError> {
+pub async fn healthy(session: &Session) -> Result<(), CommandError> {
     let judge = |inventory: &Inventory| {
         let status = status_of(session.spec(), session.endpoint(), inventory);
         if let Some(apps) = &status.short_of_replicas {

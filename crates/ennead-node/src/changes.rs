@@ -1,16 +1,18 @@
-//! Metrics about the commands that last changed the platform, for dashboards and an alert.
+//! Metrics about the commands that last changed the platform, for dashboards and alerts.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use camino::Utf8Path;
-use ennead_audit::{Event, LogError, Record};
+use ennead_audit::{Ending, Event, LogError, Record, runs, unfinished_update};
 use ennead_host::files;
 
 /// Directory from which the node exporter reads all `.prom` files.
 const DIRECTORY: &str = "/var/lib/ennead-metrics";
 /// Maximum number of commands in the metrics. The most recent ones are kept.
 const COMMANDS_MAX: usize = 20;
+/// The unattended update of a node counts as killed if it has no end after this many seconds.
+const UPDATE_MAX_S: i64 = 3600;
 
 /// Writes the metrics for Prometheus, if this node has an exporter.
 ///
@@ -20,7 +22,7 @@ pub(crate) fn write_metrics(records: &[Record]) -> Result<(), LogError> {
     let path = Utf8Path::new(DIRECTORY).join("ennead-changes.prom");
     let write = || {
         if files::exists(DIRECTORY.into())? {
-            files::write(&path, text(records))?;
+            files::write(&path, text(records) + &updates(records))?;
         }
         Ok(())
     };
@@ -47,6 +49,19 @@ fn text(records: &[Record]) -> String {
             writeln!(text, "ennead_change_time_seconds{{command={command:?},who={who:?}}} {at}");
     }
     text
+}
+
+/// Returns the metrics from which Prometheus learns that an unattended update has stopped.
+fn updates(records: &[Record]) -> String {
+    let length = format!("ennead_audit_records {}\n", records.len());
+    let runs = runs(records);
+    let Some(run) = unfinished_update(&runs) else { return length };
+
+    let stop = match run.ending {
+        Ending::Ended { at, .. } => at.as_second(),
+        Ending::Unknown | Ending::Access => run.at.as_second() + UPDATE_MAX_S,
+    };
+    format!("{length}ennead_unattended_update_stop_seconds {stop}\n")
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Shows, executes and records the plans of operations.
 
-use ennead_audit::{Tally, Verdict};
+use ennead_audit::{Tally, UNATTENDED_UPDATE, UPDATE, Verdict};
 use ennead_executor::walk::{StepResult, WalkReport};
 use ennead_model::{CloudAction, NodeName, Plan, StepAction};
 use ennead_planner::plan::{PlanInput, node_by_node, render_plan, update_plan};
@@ -86,8 +86,36 @@ pub async fn update_nodes(session: &Session, lock: ChangeLock) -> Result<Exit, C
     }
 
     announce(&plan);
-    execute(session, "update", lock, &plan).await?;
+    execute(session, UPDATE, lock, &plan).await?;
     Ok(Exit::Done)
+}
+
+/// Executes the plan of an update. After each node, `watch` decides whether the next one may follow.
+pub async fn update_unattended(
+    session: &Session,
+    mut lock: ChangeLock,
+    plan: &Plan,
+    watch: impl AsyncFn(&NodeName) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    let cancel = cancelled_by_ctrl_c()?;
+    crate::partial_restore::refuse_disturbing(session, plan).await?;
+
+    // Each node is a run of its own, so that one without an end soon counts as killed.
+    for part in node_by_node(plan) {
+        let Some(task) = part.steps.first().and_then(|step| step.task.as_ref()) else { continue };
+        let mut run = Run::begin(session, UNATTENDED_UPDATE, &part, &cancel).await?;
+        let done = async {
+            run.walk(&part).await?;
+            let watching = cancel.run_until_cancelled(async {
+                session.lock_again(&mut lock, &task.node).await?;
+                watch(&task.node).await
+            });
+            watching.await.unwrap_or_else(|| Err(CommandError::failed("the update was stopped")))
+        };
+        let done = Box::pin(done).await;
+        run.end(done).await?;
+    }
+    Ok(())
 }
 
 /// A request to continue with the data of one node.

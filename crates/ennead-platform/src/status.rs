@@ -58,6 +58,12 @@ impl Status {
     pub fn is_well(&self) -> bool {
         self.healthy && self.critical_alerts.is_empty() && self.alerts_unknown.is_none()
     }
+
+    /// Returns the first reason why it is not healthy.
+    pub fn first_problem(&self) -> Option<String> {
+        let short = self.short_of_replicas.as_ref().map(|it| format!("replicas are missing: {it}"));
+        self.nodes.iter().find_map(NodeStatus::problem).or(short)
+    }
 }
 
 /// The state of a node and of its components.
@@ -81,6 +87,29 @@ pub struct NodeStatus {
     /// Disk usage; null if unknown.
     pub disk_used_percent: Option<u64>,
     pub components: Vec<ComponentStatus>,
+}
+
+impl NodeStatus {
+    fn problem(&self) -> Option<String> {
+        let node = &self.name;
+        if let Some(why) = &self.unknown {
+            return Some(format!("{node} does not answer: {why}"));
+        }
+        if self.disk_used_percent.is_some_and(|used| used >= DISK_FULL) {
+            return Some(format!("the disk of {node} is full"));
+        }
+
+        for ComponentStatus { name, healthy, why, drift, .. } in &self.components {
+            if *healthy != Some(true) {
+                let why = why.as_deref().unwrap_or_default();
+                return Some(format!("{name} on {node} is not healthy: {why}"));
+            }
+            if let Some(drift) = drift.first() {
+                return Some(format!("{name} on {node} has drifted: {drift}"));
+            }
+        }
+        None
+    }
 }
 
 /// The state of a component on one node.
@@ -132,11 +161,7 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         });
     }
 
-    let healthy = nodes.iter().all(|node| {
-        node.unknown.is_none()
-            && node.disk_used_percent.is_none_or(|used| used < DISK_FULL)
-            && node.components.iter().all(|one| one.healthy == Some(true) && one.drift.is_empty())
-    });
+    let healthy = nodes.iter().all(|node| node.problem().is_none());
     let short_of_replicas = kubernetes::short_of_replicas(inventory);
 
     let (platform, endpoint) = (spec.platform.clone(), endpoint.to_owned());

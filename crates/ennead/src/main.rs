@@ -15,6 +15,7 @@ mod reference;
 mod release_age;
 #[cfg(test)]
 mod testing;
+mod unattended;
 
 use std::io::IsTerminal as _;
 use std::process::ExitCode;

@@ -3,13 +3,13 @@ groups:
   - name: base
     rules:
       - alert: UpdatesWaiting
-        # Updates were waiting during the whole last week, and there is data from before.
-        expr: min_over_time(ennead_updates_waiting[7d]) > 0 and count_over_time(ennead_updates_waiting[1d] offset 7d) > 0
+        # Updates were waiting all the time, and there is data from before. A weekly timer has a day to spare.
+        expr: min_over_time(ennead_updates_waiting[8d]) > 0 and count_over_time(ennead_updates_waiting[1d] offset 8d) > 0
         keep_firing_for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "updates have waited for a week on {{ $labels.instance }}"
-          runbook: "`ennead node update` installs them, one node at a time"
+          summary: "updates have waited for over a week on {{ $labels.instance }}"
+          runbook: "`ennead node update` installs them, one node at a time; if a timer should have, see its journal"
       - alert: JobStalled
         # The time is renewed every minute while the job stands still, and collected every two.
         expr: time() - ennead_job_stalled_seconds < 300

@@ -5,12 +5,13 @@ tests:
   - interval: 1h
     input_series:
       - { series: 'ennead_updates_waiting{instance="a1"}', values: "3x200" }
-      - { series: 'ennead_updates_waiting{instance="a2"}', values: "3x100 0 3x99" }
+      # A weekly timer, whose second run is two hours late.
+      - { series: 'ennead_updates_waiting{instance="a2"}', values: "3x19 0 3x169 0 3x9" }
     alert_rule_test:
-      - { alertname: UpdatesWaiting, eval_time: 6d, exp_alerts: [] }
+      - { alertname: UpdatesWaiting, eval_time: 7d23h, exp_alerts: [] }
     promql_expr_test:
       - expr: ALERTS{alertname="UpdatesWaiting", alertstate="firing"}
-        eval_time: 7d2h
+        eval_time: 8d2h
         exp_samples: [{ labels: 'ALERTS{alertname="UpdatesWaiting", alertstate="firing", instance="a1", severity="warning"}', value: 1 }]
   - interval: 1h
     input_series:

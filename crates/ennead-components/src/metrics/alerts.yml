@@ -11,7 +11,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer"
-          runbook: "`ennead status` says whether its server runs; `ennead up` replaces a lost one"
+          runbook: "`ennead status` says whether its server runs, and how to finish an update that has stopped; `ennead up` replaces a lost one"
       - alert: ServiceDown
         # `job` is the service's own job in Prometheus, so that this alert inhibits ServiceSilent.
         expr: label_replace(node_systemd_unit_state{state="active"} == 0, "job", "$1", "name", "(.+)[.]service")
@@ -111,6 +111,26 @@ groups:
         annotations:
           summary: "{{ $labels.file }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           runbook: "`ennead up` renews it; the CA needs `ennead cert rotate --ca`"
+      - alert: OperationStopped
+        # No keep_firing_for: it must end before the silence that hides it while the command runs.
+        # A Prometheus that has restarted would keep the last sample for five minutes.
+        expr: time() - timestamp(ennead_out_of_use) < 45
+        # After a reboot of the only Alertmanager, the command first has to renew that silence.
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "the {{ $labels.operation }} of {{ $labels.instance }} has stopped, and the node is still out of use"
+          runbook: >-
+            repair what `ennead status` shows, and run {{ if eq $labels.operation "update" }}`ennead node update`{{ else }}the
+            command that stopped (`ennead up` or `ennead node replace`){{ end }} again
+      - alert: UnattendedUpdateStopped
+        # No keep_firing_for: only a person ends it.
+        # A node that was away has a shorter copy of the audit log.
+        expr: max(time() > ennead_unattended_update_stop_seconds and on (instance) ennead_audit_records == scalar(max(ennead_audit_records)))
+        labels: { severity: critical }
+        annotations:
+          summary: "an unattended update has stopped, and no further one will start"
+          runbook: "the journal of its timer says why; repair that, and then run `ennead node update` by hand"
       - alert: PlatformChanged
         # No keep_firing_for: it is an event.
         expr: time() - max by (command, who) (ennead_change_time_seconds) < 120

@@ -123,3 +123,25 @@ tests:
         eval_time: 12m
         exp_samples: [{ labels: 'ALERTS{alertname="DiskFull", alertstate="firing", instance="a1", mountpoint="/", severity="critical"}', value: 1 }]
       - { expr: 'ALERTS{alertname="DiskFull", alertstate="firing"}', eval_time: 17m, exp_samples: [] }
+  - name: a node stays out of use; another is put back while Prometheus restarts
+    interval: 15s
+    input_series:
+      - { series: 'ennead_out_of_use{operation="update", instance="a1"}', values: "1x20" }
+      - { series: 'ennead_out_of_use{operation="resize", instance="a2"}', values: "1x4" }
+    promql_expr_test:
+      - expr: ALERTS{alertname="OperationStopped", alertstate="firing"}
+        eval_time: 3m
+        exp_samples: [{ labels: 'ALERTS{alertname="OperationStopped", alertstate="firing", instance="a1", operation="update", severity="critical"}', value: 1 }]
+  - name: an unattended update runs, stops and is finished by hand, which one node misses
+    interval: 1m
+    input_series:
+      - { series: 'ennead_audit_records{instance="a1"}', values: "7x2 8x2 10x3" }
+      - { series: 'ennead_unattended_update_stop_seconds{instance="a1"}', values: "86400x2 170x2 stale" }
+      - { series: 'ennead_audit_records{instance="a2"}', values: "7x2 8x6" }
+      - { series: 'ennead_unattended_update_stop_seconds{instance="a2"}', values: "86400x2 170x6" }
+    promql_expr_test:
+      - { expr: 'ALERTS{alertname="UnattendedUpdateStopped"}', eval_time: 2m, exp_samples: [] }
+      - expr: ALERTS{alertname="UnattendedUpdateStopped", alertstate="firing"}
+        eval_time: 4m
+        exp_samples: [{ labels: 'ALERTS{alertname="UnattendedUpdateStopped", alertstate="firing", severity="critical"}', value: 1 }]
+      - { expr: 'ALERTS{alertname="UnattendedUpdateStopped"}', eval_time: 8m, exp_samples: [] }

@@ -3,6 +3,8 @@
 mod exporter;
 mod plan;
 
+pub use plan::out_of_use;
+
 pub use crate::NoOptions as Options;
 pub(crate) use plan::{drop_in, restart_always};
 

@@ -66,6 +66,16 @@ struct CollectService {
     certificates: Vec<Utf8PathBuf>,
 }
 
+/// Returns the action that makes a node report the operation for which it is out of use, or none.
+/// The file is lost with the server, so it cannot outlive a replacement.
+pub fn out_of_use(operation: Option<&str>) -> NodeAction {
+    let path = "/var/lib/ennead-metrics/out-of-use.prom";
+    match operation {
+        Some(operation) => file(path, format!("ennead_out_of_use{{operation={operation:?}}} 1\n")),
+        None => NodeAction::Absent { path: path.into() },
+    }
+}
+
 /// The part of the declaration that does not depend on other components.
 pub(super) fn offers() -> Declaration {
     Declaration {

@@ -19,12 +19,16 @@ const HOURS_MAX: i64 = 24;
 /// How long a silence outlasts the work. The slowest samples are this old, so they still show the
 /// node's earlier state.
 const GRACE: SignedDuration = SignedDuration::from_mins(2);
+/// How long the silence of an operation lasts, in minutes. The command renews it, so that it ends
+/// soon after a command that fails or is killed.
+pub const LEASE_MINUTES: u32 = 3;
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Silence {
     id: String,
     created_by: String,
+    starts_at: Timestamp,
     ends_at: Timestamp,
     status: Status,
 }
@@ -39,8 +43,15 @@ pub(super) async fn apply(
     verb: &str,
     arguments: &Value,
 ) -> Result<bool, ComponentError> {
-    let action = Action::parse(verb, arguments)?;
-    let (Action::SilenceAlerts { subject, .. } | Action::HearAlerts(subject)) = &action;
+    set_silence(host, &Action::parse(verb, arguments)?).await
+}
+
+/// Carries out an action on a node with Alertmanager. Returns whether a silence begins or ends.
+///
+/// # Errors
+/// Alertmanager does not answer, or refuses the silence.
+pub async fn set_silence(host: &dyn Host, action: &Action) -> Result<bool, ComponentError> {
+    let (Action::SilenceAlerts { subject, .. } | Action::HearAlerts(subject)) = action;
     let node = &subject.node;
     let address = &subject.address.to_string();
 
@@ -58,24 +69,26 @@ pub(super) async fn apply(
     let ours: Vec<&Silence> = silences.iter().filter(is_ours).collect();
 
     let begin = now();
-    let (end, changed): (Timestamp, Vec<Option<&str>>) = match action {
+    let (end, changed): (Timestamp, Vec<Option<&Silence>>) = match action {
         Action::SilenceAlerts { minutes, .. } => {
             let minutes = minutes.map_or(HOURS_MAX * 60, i64::from);
             // Extends an existing silence.
-            let id = ours.first().map(|it| it.id.as_str());
-            (begin + SignedDuration::from_mins(minutes), vec![id])
+            (begin + SignedDuration::from_mins(minutes), vec![ours.first().copied()])
         }
         Action::HearAlerts(_) => {
             let longer = ours.iter().filter(|it| it.ends_at > begin + GRACE);
-            (begin + GRACE, longer.map(|it| Some(it.id.as_str())).collect())
+            (begin + GRACE, longer.map(|it| Some(*it)).collect())
         }
     };
 
-    for id in &changed {
+    for old in &changed {
+        // With another start, Alertmanager would replace the silence. For a start in the past, it
+        // takes its own clock, which may differ from this one.
+        let start = old.map_or(Timestamp::UNIX_EPOCH, |it| it.starts_at);
         let silence = json!({
-            "id": id,
+            "id": old.map(|it| &it.id),
             "matchers": [{ "name": "instance", "value": node, "isRegex": false, "isEqual": true }],
-            "startsAt": begin, "endsAt": end, "createdBy": CREATED_BY, "comment": "out of use",
+            "startsAt": start, "endsAt": end, "createdBy": CREATED_BY, "comment": "out of use",
         });
         let post = ["--header", "Content-Type: application/json", "--data", "@-"];
         host.run_ok(&alerts_api(address, "silences").args(post).stdin(silence.to_string())).await?;

@@ -12,6 +12,7 @@ mod spec;
 mod trial;
 
 pub use action::Action;
+pub use apply::{LEASE_MINUTES, set_silence};
 pub use grafana::dashboards;
 pub use plan::{TimeRange, alerts_api, alerts_request, queries, query};
 pub use rules::{alert_names, changes_rules, removed_rules};

@@ -6,4 +6,6 @@ pub mod client;
 pub mod cost;
 pub mod impact;
 pub mod load;
+pub mod requests;
+pub mod spot_check;
 pub mod users;

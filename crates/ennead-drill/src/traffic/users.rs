@@ -123,7 +123,7 @@ impl<'a> Page<'a> {
             .hint("compare it with `host` and `path` in the spec, and run `ennead deploy`"))
     }
 
-    fn url(&self, address: Ipv4Addr) -> String {
+    pub(super) fn url(&self, address: Ipv4Addr) -> String {
         let at = self.host.clone().unwrap_or_else(|| address.to_string());
         format!("https://{at}{}", self.path)
     }

@@ -11,9 +11,8 @@ use ennead_model::{Blocked, Condition, Gate, Known, Node, NodeName, components};
 use super::sequence::{Gates, HEALTHY_S, Steps};
 use super::take_out::{MAINTENANCE, ongoing_operation};
 
-/// Timeout in seconds for a rebooted node to become healthy. Servers with a lot of memory take
-/// minutes.
-const BACK_S: u32 = 900;
+/// Timeout in seconds for a reboot. Servers with a lot of memory take minutes.
+const BOOT_S: u32 = 900;
 
 /// A command that fails between the request to reboot and the reboot itself.
 const REBOOTS: &str = "test ! -e /run/ennead-reboots";
@@ -46,14 +45,12 @@ impl HealthChecks {
         Gates { all, timeout_s: HEALTHY_S }
     }
 
-    /// Returns a gate that waits until the node has rebooted, if it had to, and is healthy.
+    /// Returns a gate that waits until a node is healthy, after [`has_rebooted`].
     pub(super) fn is_back(&self, node: &Node) -> Gates {
-        let mut of = vec![no_reboot_is_due()];
-        of.extend(self.0.get(&node.name).cloned());
-
+        let of = self.0.get(&node.name).cloned().into_iter().collect();
         let why = format!("{} is healthy again", node.name);
         let gate = Gate { node: node.name.clone(), condition: Condition::All { of }, why };
-        Gates { all: vec![gate], timeout_s: BACK_S }
+        Gates { all: vec![gate], timeout_s: HEALTHY_S }
     }
 }
 
@@ -61,7 +58,7 @@ impl HealthChecks {
 pub(super) fn has_rebooted(node: &Node) -> Gates {
     let why = format!("{} is running again", node.name);
     let gate = Gate { node: node.name.clone(), condition: no_reboot_is_due(), why };
-    Gates { all: vec![gate], timeout_s: BACK_S }
+    Gates { all: vec![gate], timeout_s: BOOT_S }
 }
 
 fn no_reboot_is_due() -> Condition {

@@ -33,9 +33,6 @@ const IRREPLACEABLE: [&ComponentName; 2] = [components::ETCD, components::POSTGR
 const DELETE_S: u32 = 120;
 /// Timeout in seconds for rebuilding a server.
 const REBUILD_S: u32 = 900;
-/// How long the node's alerts are silenced. Nothing ends the silence earlier, because the node is
-/// gone by then.
-const SILENCE_MINUTES: u32 = 20;
 
 /// Returns the platform's servers that are not in the spec.
 pub(super) fn dropped<'a>(
@@ -202,10 +199,7 @@ pub(super) fn retire_plan(
     }
 
     if steps.answers(name) {
-        let apps = steps.context.fleet.apps.values();
-        let drain_s = apps.map(ennead_model::App::extra_stop_seconds).max().unwrap_or(0);
-        let minutes = SILENCE_MINUTES + steps.drained_from(node).map_or(0, |_| drain_s / 60);
-        steps.take_out(node, RETIREMENT, Some(minutes), Gates::default());
+        steps.take_out(node, RETIREMENT, Gates::default());
         steps.hand_over(node);
         if steps.has(components::KUBELET, node) {
             steps.drain(node);

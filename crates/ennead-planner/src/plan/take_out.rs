@@ -2,8 +2,10 @@
 //! their order.
 
 use ennead_components::postgres::HandOver;
-use ennead_components::{Subject, keepalived, kubernetes, order_for, postgres, prometheus};
-use ennead_model::{CloudAction, ComponentName, Inventory, Node, NodeName, components};
+use ennead_components::{
+    Subject, keepalived, kubernetes, metrics, order_for, postgres, prometheus,
+};
+use ennead_model::{CloudAction, ComponentName, Inventory, Node, NodeAction, NodeName, components};
 
 use super::sequence::{Added, Gates, SHORT_S, Steps};
 
@@ -16,20 +18,27 @@ pub(super) fn ongoing_operation<'a>(inventory: &'a Inventory, node: &NodeName) -
 }
 
 impl<'a> Steps<'a> {
-    /// Labels the node as out of use once the gates hold. Then silences its alerts, for `minutes`
-    /// or else until it is put back.
-    pub(super) fn take_out(
-        &mut self,
-        node: &Node,
-        operation: &str,
-        minutes: Option<u32>,
-        gates: Gates,
-    ) {
+    /// Labels the node as out of use once the gates hold, and silences its alerts. Only the silence
+    /// of maintenance lasts longer than the command.
+    pub(super) fn take_out(&mut self, node: &Node, operation: &str, gates: Gates) {
         self.label(node, "take-out-of-use", Some(operation)).after(gates);
 
-        if let Some(host) = self.host_of(components::PROMETHEUS, node) {
-            let subject = Subject::via(node, host);
-            self.run_on(host, node, &prometheus::Action::SilenceAlerts { subject, minutes });
+        let Some(host) = self.host_of(components::PROMETHEUS, node) else { return };
+        let minutes = (operation != MAINTENANCE).then_some(prometheus::LEASE_MINUTES);
+        let subject = Subject::via(node, host);
+        self.run_on(host, node, &prometheus::Action::SilenceAlerts { subject, minutes });
+
+        if operation != MAINTENANCE {
+            self.report(node, "silence-alerts/report", metrics::out_of_use(Some(operation)));
+        }
+    }
+
+    /// Changes the metric with which a node says that it is out of use. The silence hides that
+    /// alert while the command runs.
+    fn report(&mut self, node: &Node, what: &str, action: NodeAction) {
+        if self.has(components::METRICS, node) {
+            let order = self.one_time_order(&node.name, components::METRICS, vec![action]);
+            self.send(node, what, order);
         }
     }
 
@@ -47,6 +56,7 @@ impl<'a> Steps<'a> {
             self.run_on(host, node, &prometheus::Action::HearAlerts(Subject::via(node, host)));
         }
 
+        self.report(node, "put-back-into-use/report", metrics::out_of_use(None));
         self.label(node, "put-back-into-use", None);
     }
 

@@ -14,7 +14,8 @@
 //!    leaves a working node that still has its label.
 //!
 //! The label is the only record. All steps are idempotent, so running the command again repeats
-//! them from the first, and begins with the labelled node.
+//! them from the first, and begins with the labelled node. Until then, the node raises an alert:
+//! only a running command renews its silence.
 //!
 //! Maintenance has two plans: steps 1 and 2, and later step 5. It does not wait for the others, but
 //! is refused while a partner of the node is missing. In between, the node cannot become primary.
@@ -101,7 +102,7 @@ fn begin_maintenance(steps: &mut Steps<'_>, node: &Node) {
     }
 
     "its maintenance begins".clone_into(&mut steps.why);
-    steps.take_out(node, MAINTENANCE, None, Gates::default());
+    steps.take_out(node, MAINTENANCE, Gates::default());
     steps.set_failover(node);
     steps.hand_over(node);
     steps.drain(node);
@@ -186,11 +187,13 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
     }
 
     // An interrupted node comes first, and the primary's last, so that there is one switchover.
+    // Prometheus comes late, so that it can report an update that breaks the first node.
     nodes.sort_by_key(|(node, _)| {
         (
             !operation.has_begun(inventory, node),
             steps.may_lead(components::POSTGRES, node),
             steps.leads(components::POSTGRES, node),
+            node.components.contains(components::PROMETHEUS),
         )
     });
 
@@ -203,7 +206,7 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
             steps.require_status(components::BASE, node);
         }
 
-        steps.take_out(node, operation.label(), None, health.others_are_healthy(node));
+        steps.take_out(node, operation.label(), health.others_are_healthy(node));
         steps.hand_over(node);
         steps.drain(node);
 
@@ -213,6 +216,10 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
         // A gate has a fixed deadline, but replaying WAL takes as long as it takes.
         if node.components.contains(components::POSTGRES) {
             steps.run(node, &postgres::Action::CatchUp).after(has_rebooted(node));
+        } else {
+            // Booting may take longer than becoming healthy, so it has a deadline of its own.
+            let nothing = steps.one_time_order(&node.name, components::BASE, Vec::new());
+            steps.send(node, "check-drift/boot", nothing).after(has_rebooted(node));
         }
 
         let check = steps.one_time_order(&node.name, components::BASE, vec![NodeAction::NoDrift]);

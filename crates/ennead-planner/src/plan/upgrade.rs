@@ -144,7 +144,7 @@ pub(super) fn workers_plan(input: &PlanInput<'_>) -> Plan {
     let health = HealthChecks::of(&steps.context);
     for node in workers.iter().filter_map(|node| fleet.nodes.get(&node.name)) {
         steps.why = format!("it gets Kubernetes {}", minor::wanted(input.options));
-        steps.take_out(node, UPGRADE, None, health.others_are_healthy(node));
+        steps.take_out(node, UPGRADE, health.others_are_healthy(node));
         steps.drain(node);
 
         let mut order = order_for(&kubelet::COMPONENT, &steps.context, node);

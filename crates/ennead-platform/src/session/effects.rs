@@ -172,6 +172,9 @@ impl Effects for RealEffects<'_> {
         let outcome = apply_cloud(self.client, platform, &action, self.resolver.as_ref()).await;
         let outcome =
             outcome.map_err(|error| EffectError::new(chain(&error)).hint(error.hint()))?;
+        if let CloudAction::SetMaintenance { server, operation } = &action {
+            self.session.follow_label(server, operation.as_deref());
+        }
         Ok(outcome == Outcome::Changed)
     }
 

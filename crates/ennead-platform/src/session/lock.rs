@@ -42,7 +42,9 @@ const HELD: &str = "held\n";
 /// Prevents other changes of the platform until it is dropped.
 pub struct ChangeLock {
     _here: FileLock,
-    _on_nodes: Vec<Conversation>,
+    on_nodes: Vec<Conversation>,
+    /// Who holds it, and since when.
+    who: String,
 }
 
 /// Why the lock was not taken.
@@ -123,11 +125,9 @@ impl Session {
         let here = lock_here(&path, &holder, who)?;
 
         let nodes = nodes_to_lock(&self.spec.fleet, &self.observe_cloud().await?.cloud);
-        let arguments = [home::LOCK_PATH, home::HOLDER_PATH, who, home::STAY_PATH];
-        let hold = Command::new("sh").args(["-c", HOLD, "sh"]).args(arguments);
 
         // Two operators who begin at the same moment may both be refused, but never both admitted.
-        let answers = join_all(nodes.iter().map(|node| self.hold(node, &hold))).await;
+        let answers = join_all(nodes.iter().map(|node| self.hold(node, who))).await;
         let mut on_nodes = Vec::new();
         for (child, answer) in answers.into_iter().flatten() {
             if answer != HELD {
@@ -135,12 +135,34 @@ impl Session {
             }
             on_nodes.push(child);
         }
-        Ok(ChangeLock { _here: here, _on_nodes: on_nodes })
+        Ok(ChangeLock { _here: here, on_nodes, who: who.to_owned() })
+    }
+
+    /// Takes the lock again on a node that may have rebooted. The other nodes keep theirs, so that
+    /// no waiting change gets in.
+    pub(crate) async fn lock_again(
+        &self,
+        lock: &mut ChangeLock,
+        node: &NodeName,
+    ) -> Result<(), CommandError> {
+        let taken = wait_until(WAIT_MAX, PAUSE, || async {
+            match self.hold(node, &lock.who).await {
+                Some((child, answer)) if answer == HELD => Ok(Some(child)),
+                Some((_, holder)) if holder.trim_end() != lock.who => Err(holder),
+                _ => Ok(None),
+            }
+        });
+        let taken = tell_while("waiting for another change to end", taken).await;
+        let busy = |late| CommandError::blocked(format!("{node} is being changed: {late}"));
+        lock.on_nodes.extend(taken.map_err(busy)?);
+        Ok(())
     }
 
     /// Starts [`HOLD`] on a node, and returns its first output; `None` if the node does not answer.
-    async fn hold(&self, node: &NodeName, hold: &Command) -> Option<(Conversation, String)> {
-        let mut child = self.pool.host(node).await.ok()?.spawn(hold).await.ok()?;
+    async fn hold(&self, node: &NodeName, who: &str) -> Option<(Conversation, String)> {
+        let arguments = [home::LOCK_PATH, home::HOLDER_PATH, who, home::STAY_PATH];
+        let hold = Command::new("sh").args(["-c", HOLD, "sh"]).args(arguments);
+        let mut child = self.pool.host(node).await.ok()?.spawn(&hold).await.ok()?;
         let mut output = [0; 512];
         let Ok(length @ 1..) = child.stdout.as_mut()?.read(&mut output).await else { return None };
         child.has_answered();

@@ -9,6 +9,7 @@ mod interrupt;
 mod lock;
 mod net;
 mod offline_cache;
+mod out_of_use;
 mod preflight;
 mod server_types;
 mod spec;
@@ -102,6 +103,7 @@ pub struct Session {
     is_newest: OnceLock<()>,
     /// The vault's revision after [`Session::raise_vault_format`].
     raised_revision: OnceLock<u64>,
+    renewals: out_of_use::Renewals,
 }
 
 /// The result of walking a plan.
@@ -205,6 +207,7 @@ impl Session {
             zones: OnceLock::new(),
             is_newest: OnceLock::new(),
             raised_revision: OnceLock::new(),
+            renewals: out_of_use::Renewals::default(),
         })
     }
 

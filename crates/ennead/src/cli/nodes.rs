@@ -49,6 +49,13 @@ pub(crate) struct UpdateArgs {
     /// Show the plan without changing anything
     #[arg(long)]
     pub(crate) dry_run: bool,
+    /// For a timer: start only if all is well, and stop if visitors or alerts report a failure
+    #[arg(long, conflicts_with = "dry_run")]
+    pub(crate) unattended: bool,
+    /// How long to watch visitors and alerts after each node
+    #[arg(long, value_name = "SECONDS", default_value_t = 300, requires = "unattended")]
+    #[arg(value_parser = clap::value_parser!(u32).range(..=1800))]
+    pub(crate) watch_seconds: u32,
 }
 
 /// Arguments of `node maintenance`.

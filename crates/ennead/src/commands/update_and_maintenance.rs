@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use ennead_audit::unfinished_update;
 use ennead_components::base;
 use ennead_deploy::routes;
 use ennead_host::clock::wait_until;
@@ -19,7 +20,7 @@ use crate::cli::nodes::{MaintenanceArgs, ReplaceArgs, UpdateArgs};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::output::print_plan;
-use crate::ui;
+use crate::{ui, unattended};
 
 /// Timeout for a node whose update was interrupted: it may be rebooting.
 const REBOOT_MAX: Duration = Duration::from_mins(10);
@@ -108,6 +109,11 @@ pub(crate) async fn update(global: &Global, args: &UpdateArgs) -> Result<Exit, C
         return print_plan(&session.decide(&session.observe().await?, &[], update_plan), false);
     }
 
+    if args.unattended {
+        let watch = Duration::from_secs(args.watch_seconds.into());
+        return Box::pin(unattended::run(&session, watch, refresh(&session))).await;
+    }
+
     let lock = session.lock("update", false).await?;
     let answers = wait_until(REBOOT_MAX, PAUSE, || async {
         let inventory = session.observe().await.map_err(|error| error.message)?;
@@ -120,6 +126,10 @@ pub(crate) async fn update(global: &Global, args: &UpdateArgs) -> Result<Exit, C
     refresh(&session).await?;
     let updated = update_nodes(&session, lock).await?;
     if updated == Exit::Done {
+        // An update with nothing to do has no record of its own.
+        if unfinished_update(&session.audited_runs().await?).is_some() {
+            session.audited(ennead_audit::UPDATE, 0, async { Ok(()) }).await?;
+        }
         ui::say("Every node is up to date.");
     }
     Ok(updated)

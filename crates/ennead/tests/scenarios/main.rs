@@ -76,6 +76,7 @@ mod system;
 mod team;
 mod traps;
 mod tutorial;
+mod unattended;
 mod update;
 mod upgrade;
 mod users_machine;
@@ -101,6 +102,7 @@ const SCENARIOS: &[Scenario] = &[
     ("story", story::checks),
     ("quiet", quiet::checks),
     ("routine", routine::checks),
+    ("unattended", unattended::checks),
     ("intruder", intruder::checks),
     ("changes", changes::checks),
     ("flood", flood::checks),

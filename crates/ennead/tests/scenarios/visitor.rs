@@ -90,8 +90,14 @@ pub(super) fn while_writing(lab: &TestLab, change: impl FnOnce()) {
 ///
 /// The ID is the row's time in microseconds. A sequence could give a lost row's number to another.
 fn write(address: &str) -> Result<String, String> {
-    let resolve = format!("app.example.com:443:{address}");
-    let options = ["-sk", "--noproxy", "*", "--max-time", "5", "--resolve", &resolve];
+    write_within(address, "5")
+}
+
+/// Like [`write`], with this timeout in seconds. Of several addresses, separated by commas, it
+/// takes the first that accepts its connection.
+pub(super) fn write_within(addresses: &str, seconds: &str) -> Result<String, String> {
+    let resolve = format!("app.example.com:443:{addresses}");
+    let options = ["-sk", "--noproxy", "*", "--max-time", seconds, "--resolve", &resolve];
     let request = ["--write-out", "%header{visit-id}%{errormsg}", "https://app.example.com/visits"];
     let answer = command_output("curl", &[&options[..], &request].concat());
     match answer.split_once(" visits\n") {

@@ -1,0 +1,105 @@
+//! What `drill load` sends: the requests, and the headers of its users.
+
+use reqwest::Method;
+use reqwest::header::{HeaderMap, HeaderName, HeaderValue};
+
+const METHODS: [Method; 6] =
+    [Method::GET, Method::HEAD, Method::POST, Method::PUT, Method::PATCH, Method::DELETE];
+
+/// A request of the mix.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Request {
+    pub(crate) method: Method,
+    /// Begins with a slash, and may have a query.
+    pub(crate) path: String,
+    /// JSON, unless a header names another type. Empty if there is none.
+    pub(crate) body: String,
+}
+
+impl Request {
+    /// Returns a `GET` request.
+    pub fn get(path: &str) -> Result<Self, String> {
+        if !path.starts_with('/') {
+            return Err(format!("the path {path} must begin with /"));
+        }
+        Ok(Self { method: Method::GET, path: path.to_owned(), body: String::new() })
+    }
+}
+
+/// Parses lines of the form `METHOD PATH [BODY]`. Empty lines and those that begin with `#` are
+/// skipped.
+pub fn parse_requests(text: &str) -> Result<Vec<Request>, String> {
+    let mut requests = Vec::new();
+    for (number, line) in (1..).zip(text.lines().map(str::trim)) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+
+        let mut words = line.splitn(3, ' ');
+        let method = words.next().and_then(|word| METHODS.into_iter().find(|it| it == word));
+        let path = words.next().filter(|path| path.starts_with('/'));
+        let (Some(method), Some(path)) = (method, path) else {
+            return Err(format!("line {number} is not like `GET /path` or `POST /path BODY`"));
+        };
+        let body = words.next().unwrap_or_default().to_owned();
+        requests.push(Request { method, path: path.to_owned(), body });
+    }
+
+    if requests.is_empty() { Err("it has no request".to_owned()) } else { Ok(requests) }
+}
+
+/// Parses lines of the form `Name: value`. An empty line begins the headers of another user. An
+/// error never quotes the text, which is secret.
+pub fn parse_users(text: &str) -> Result<Vec<HeaderMap>, String> {
+    let (mut users, mut headers) = (Vec::new(), HeaderMap::new());
+    for (number, line) in (1..).zip(text.lines().map(str::trim)) {
+        if line.is_empty() {
+            users.push(std::mem::take(&mut headers));
+            continue;
+        }
+
+        let header = line.split_once(':').and_then(|(name, value)| {
+            Some((name.parse::<HeaderName>().ok()?, value.trim().parse::<HeaderValue>().ok()?))
+        });
+        let Some((name, mut value)) = header else {
+            return Err(format!("line {number} is not like `Name: value`"));
+        };
+        value.set_sensitive(true);
+        headers.append(name, value);
+    }
+
+    users.push(headers);
+    users.retain(|headers| !headers.is_empty());
+    if users.is_empty() { Err("it has no header".to_owned()) } else { Ok(users) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_mix_has_reads_and_writes() {
+        let mix =
+            parse_requests("# Pages\nGET /a?b=c\n\nPOST /notes {\"text\": \"a b\"}\r\n").unwrap();
+        let write = Request {
+            method: Method::POST,
+            path: "/notes".into(),
+            body: r#"{"text": "a b"}"#.into(),
+        };
+        assert_eq!(mix, [Request::get("/a?b=c").unwrap(), write]);
+
+        for wrong in ["GET /\n/a", "GET /\nGET a", "GET /\nget /a"] {
+            assert!(parse_requests(wrong).unwrap_err().starts_with("line 2 "), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn users_are_paragraphs_and_no_error_shows_a_cookie() {
+        let users = parse_users("Cookie: s=a:b\nX-Team: 1\n\n\nCookie: s=c\n").unwrap();
+        assert_eq!((users.len(), users[0].len()), (2, 2));
+        assert_eq!(users[0]["cookie"], "s=a:b");
+        assert!(!format!("{users:?}").contains("s=c"));
+
+        assert_eq!(parse_users("session=secret").unwrap_err(), "line 1 is not like `Name: value`");
+    }
+}
