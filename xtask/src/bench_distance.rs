@@ -23,12 +23,11 @@ const WARM_UP: usize = 20;
 /// Prints the cookie of a user who has signed in, and the ID of an account.
 const SIGN_IN: &str = "
 import asyncio
-from sqlalchemy import select
-from crm import auth, database, models
+from crm import auth, database
 async def main():
-    async with database.sessions() as session:
-        user, account = await session.scalar(select(models.User)), await session.scalar(select(models.Account))
-        print(auth.signer.dumps(auth.session_of(user)), account.id)
+    async with database.connected():
+        user, account = await database.row(auth.USER), await database.row('SELECT id FROM accounts')
+        print(auth.signer.dumps(auth.session_of(user)), account['id'])
 asyncio.run(main())";
 
 /// Prints a table, and leaves the lab with the real distances.

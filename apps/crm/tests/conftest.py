@@ -83,10 +83,14 @@ class Database:
             f"[pgbouncer]\nlisten_addr = 127.0.0.1\nlisten_port = {pooler_port}\nunix_socket_dir =\nauth_type = any\n"
             # Fewer backends than clients, so that each transaction may get another one.
             "pool_mode = transaction\ndefault_pool_size = 3\nserver_login_retry = 1\n"
+            "server_reset_query = DISCARD ALL\nserver_reset_query_always = 1\n"
             "ignore_startup_parameters = extra_float_digits,options\n"
         )
         # `auth_type = any` logs everybody in as one user.
         config.write_text(config.read_text().replace(f"port={self.port}\n", f"port={self.port} user=crm\n"))
+        # Since 1.24, it keeps prepared statements by default.
+        version = subprocess.check_output(["pgbouncer", "--version"], text=True).split()[1]
+        self.keeps_statements = [int(part) for part in version.split(".")[:2]] >= [1, 24]
         processes.start("pgbouncer", ["pgbouncer", config], **OWNER)
 
     def _run(self, program: str, *arguments: str | Path) -> None:
@@ -125,6 +129,7 @@ class Crm:
             "REDIS_URL": start_cache(processes),
             "SECRET_KEY": "only-for-tests",
             "SAMPLE_PASSWORD": PASSWORD,
+            "STATEMENT_CACHE_SIZE": "100" if database.keeps_statements else "0",
         }
         self.run("alembic", "upgrade", "head")
         self.run("crm.sample")

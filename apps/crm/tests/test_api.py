@@ -1,13 +1,13 @@
 """The api as its users and the platform see it."""
 
 import signal
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from subprocess import PIPE
 
 import httpx
 from conftest import PASSWORD, Crm, wait_until
-
-# More than the api has connections to the database.
 
 
 def test_only_users_get_in(crm: Crm) -> None:
@@ -87,6 +87,31 @@ def test_a_deal_from_the_first_call_to_the_metrics(client: httpx.Client) -> None
     for gauge, least in {"crm_active_users": 1, 'crm_pipeline_euros{stage="won"}': 1234567}.items():
         line = next(line for line in metrics.splitlines() if line.startswith(f"{gauge} "))
         assert float(line.split()[-1]) >= least
+
+
+def test_pages_hold_every_row_once(client: httpx.Client) -> None:
+    """Also rows with the same name."""
+    accounts = [client.post("/api/accounts", json={"name": "Twin_"}).json()["id"] for _ in range(60)]
+    for account in accounts:
+        client.post("/api/contacts", json={"account_id": account, "name": "Tom"}).raise_for_status()
+
+    for path, field in {"/api/accounts": "id", "/api/contacts": "account_id"}.items():
+        pages = [client.get(path, params={"q": "twin_", "offset": offset}).json() for offset in (0, 50)]
+        assert [len(page) for page in pages] == [50, 10]
+        assert {row[field] for page in pages for row in page} == set(accounts)
+    assert client.get("/api/deals", params={"offset": -1}).status_code == 422
+
+
+def test_a_broken_connection_fails_no_request(crm: Crm, client: httpx.Client) -> None:
+    """The database ends the connection on which the session is being checked."""
+    psql = ["psql", "-h", "127.0.0.1", "-p", str(crm.database.port), "-U", "crm", "-qAt"]
+    end = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event_type = 'Lock'"
+    with ThreadPoolExecutor() as visitor, subprocess.Popen(psql, stdin=PIPE, stdout=PIPE, text=True) as blocker:
+        print("BEGIN; LOCK users; SELECT 'locked';", file=blocker.stdin, flush=True)
+        assert blocker.stdout.readline() == "locked\n"
+        answer = visitor.submit(client.get, "/api/deals")
+        wait_until("its connection is ended", lambda: subprocess.check_output([*psql, "-c", end]))
+    assert answer.result().status_code == 200
 
 
 def test_it_outlives_its_database(crm: Crm, client: httpx.Client) -> None:

@@ -6,18 +6,15 @@ from typing import Literal
 
 from fastapi import APIRouter, Depends
 from pydantic import BaseModel, Field
-from sqlalchemy import func, select
 
-from crm import rows
+from crm import database
 from crm.auth import CurrentUser, current_user
 from crm.contacts import ContactOut
-from crm.database import Session
+from crm.database import Record
 from crm.deals import DealOut
 from crm.metrics import FEATURES
-from crm.models import Account, Activity, Contact, Deal, Job, Stage, User
-from crm.rows import Row, find, named
+from crm.rows import PAGE, Filter, Offset, Row, containing, find, find_account
 
-LIST_MAX = 500
 router = APIRouter(prefix="/api/accounts", tags=["accounts"], dependencies=[Depends(current_user)])
 
 
@@ -74,69 +71,78 @@ class AccountPage(AccountOut):
     jobs: list[JobOut]
 
 
-@router.get("")
-async def list_accounts(session: Session) -> list[AccountOut]:
-    """Returns accounts by name, with the value of their open deals."""
-    open_value = func.coalesce(func.sum(Deal.value).filter(Deal.stage.not_in([Stage.WON, Stage.LOST])), 0)
-    query = select(Account, open_value).outerjoin(Deal).group_by(Account.id).order_by(Account.name).limit(LIST_MAX)
-    return [named(AccountOut, account, open_value=int(value)) for account, value in await session.execute(query)]
+OPEN_VALUE = """
+    (SELECT coalesce(sum(value), 0)::bigint FROM deals WHERE account_id = a.id AND stage NOT IN ('won', 'lost'))
+"""
+# The page is chosen first, so that the deals of skipped accounts are not added up.
+LIST = f"""
+    SELECT id, name, industry, website, {OPEN_VALUE} AS open_value
+      FROM (SELECT * FROM accounts WHERE $1 = '%%' OR name ILIKE $1 ORDER BY name, id LIMIT {PAGE} OFFSET $2) a
+     ORDER BY name, id
+"""
+# One statement instead of five. Of the jobs, the latest of each kind.
+READ = f"""
+    SELECT id, name, industry, website, {OPEN_VALUE} AS open_value,
+           (SELECT coalesce(json_agg(c ORDER BY c.name), '[]')
+              FROM (SELECT *, a.name AS account_name FROM contacts WHERE account_id = a.id) c) AS contacts,
+           (SELECT coalesce(json_agg(d ORDER BY d.moved_at DESC), '[]')
+              FROM (SELECT *, a.name AS account_name FROM deals WHERE account_id = a.id) d) AS deals,
+           (SELECT coalesce(json_agg(h ORDER BY h.created_at DESC), '[]')
+              FROM (SELECT *, (SELECT name FROM users WHERE id = user_id) AS user_name
+                      FROM activities WHERE account_id = a.id ORDER BY created_at DESC LIMIT 100) h) AS activities,
+           (SELECT coalesce(json_agg(j ORDER BY j.kind), '[]')
+              FROM (SELECT DISTINCT ON (kind) * FROM jobs WHERE account_id = a.id
+                     ORDER BY kind, created_at DESC) j) AS jobs
+      FROM accounts a WHERE id = $1
+"""
+JOB = "id, kind, state, created_at, finished_at, answer, error"
 
 
-@router.post("", status_code=201)
-async def add_account(body: AccountIn, session: Session) -> AccountOut:
+@router.get("", response_model=list[AccountOut])
+async def list_accounts(q: Filter = "", offset: Offset = 0) -> list[Record]:
+    """Returns a page of accounts by name, with the value of their open deals."""
+    return await database.rows(LIST, containing(q), offset)
+
+
+@router.post("", status_code=201, response_model=AccountOut)
+async def add_account(body: AccountIn) -> Record:
     """Adds an account."""
-    return named(AccountOut, await rows.add(session, Account(**body.model_dump())))
+    query = "INSERT INTO accounts (name, industry, website) VALUES ($1, $2, $3) RETURNING id, name, industry, website"
+    return await database.row(query, body.name, body.industry, body.website)
 
 
-@router.get("/{account_id}")
-async def read_account(account_id: uuid.UUID, session: Session) -> AccountPage:
+@router.get("/{account_id}", response_model=AccountPage)
+async def read_account(account_id: uuid.UUID) -> Record:
     """Returns an account with everything that belongs to it."""
-    account = await find(session, Account, account_id)
-    contacts = await session.scalars(select(Contact).filter_by(account_id=account_id).order_by(Contact.name))
-    deals = (await session.scalars(select(Deal).filter_by(account_id=account_id).order_by(Deal.moved_at.desc()))).all()
-    activities = await session.execute(
-        select(Activity, User.name)
-        .join(User)
-        .where(Activity.account_id == account_id)
-        .order_by(Activity.created_at.desc())
-        .limit(100)
-    )
-    # The latest job of each kind.
-    jobs = await session.scalars(
-        select(Job).filter_by(account_id=account_id).distinct(Job.kind).order_by(Job.kind, Job.created_at.desc())
-    )
-    return AccountPage(
-        **AccountOut.model_validate(account).model_dump(exclude={"open_value"}),
-        open_value=sum(deal.value for deal in deals if deal.stage not in (Stage.WON, Stage.LOST)),
-        contacts=[named(ContactOut, contact, account_name=account.name) for contact in contacts],
-        deals=[named(DealOut, deal, account_name=account.name) for deal in deals],
-        activities=[named(ActivityOut, activity, user_name=name) for activity, name in activities],
-        jobs=[JobOut.model_validate(job) for job in jobs],
-    )
+    return await find("account", READ, account_id)
 
 
-@router.put("/{account_id}")
-async def change_account(account_id: uuid.UUID, body: AccountIn, session: Session) -> AccountOut:
+@router.put("/{account_id}", response_model=AccountOut)
+async def change_account(account_id: uuid.UUID, body: AccountIn) -> Record:
     """Replaces what people may set."""
-    account = await find(session, Account, account_id)
-    return named(AccountOut, await rows.change(session, account, body))
+    query = """UPDATE accounts SET name = $2, industry = $3, website = $4 WHERE id = $1
+               RETURNING id, name, industry, website"""
+    return await find("account", query, account_id, body.name, body.industry, body.website)
 
 
-@router.post("/{account_id}/activities", status_code=201)
-async def add_activity(account_id: uuid.UUID, body: ActivityIn, session: Session, user: CurrentUser) -> ActivityOut:
+@router.post("/{account_id}/activities", status_code=201, response_model=ActivityOut)
+async def add_activity(account_id: uuid.UUID, body: ActivityIn, user: CurrentUser) -> Record:
     """Adds an entry to the history."""
-    await find(session, Account, account_id)
-    activity = await rows.add(session, Activity(account_id=account_id, user_id=user.id, **body.model_dump()))
+    query = """INSERT INTO activities (account_id, user_id, kind, text) SELECT id, $2, $3, $4 FROM accounts
+                WHERE id = $1 RETURNING id, kind, text, created_at"""
+    activity = await find("account", query, account_id, user["id"], body.kind, body.text)
     FEATURES.labels("activity").inc()
-    return named(ActivityOut, activity, user_name=user.name)
+    return activity | {"user_name": user["name"]}
 
 
-@router.post("/{account_id}/jobs", status_code=202)
-async def ask_agent(account_id: uuid.UUID, body: JobIn, session: Session) -> JobOut:
+@router.post("/{account_id}/jobs", status_code=202, response_model=JobOut)
+async def ask_agent(account_id: uuid.UUID, body: JobIn) -> Record:
     """Hands work to the agents. The answer appears on the account's page."""
-    await find(session, Account, account_id)
-    job = await session.scalar(select(Job).filter_by(account_id=account_id, kind=body.kind, state="waiting"))
+    await find_account(account_id)
+    waiting = f"SELECT {JOB} FROM jobs WHERE account_id = $1 AND kind = $2 AND state = 'waiting'"
+    job = await database.row(waiting, account_id, body.kind)
     if job is None:
-        job = await rows.add(session, Job(account_id=account_id, kind=body.kind))
+        query = f"INSERT INTO jobs (account_id, kind) VALUES ($1, $2) RETURNING {JOB}"
+        job = await database.row(query, account_id, body.kind)
         FEATURES.labels(f"agent_{body.kind}").inc()
-    return JobOut.model_validate(job)
+    return job

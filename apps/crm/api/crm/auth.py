@@ -12,15 +12,14 @@ from fastapi import APIRouter, Depends, HTTPException, Request, Response
 from fastapi.concurrency import run_in_threadpool
 from itsdangerous import BadSignature, URLSafeTimedSerializer
 from pydantic import BaseModel
-from sqlalchemy import select
 
-from crm import attempts
-from crm.database import Session
-from crm.models import User
+from crm import attempts, database
+from crm.database import Record
 from crm.settings import required
 
 COOKIE = "session"
 SESSION_SECONDS = 12 * 3600
+USER = "SELECT id, name, email, password_hash, seen_at FROM users"
 
 hasher = PasswordHasher()
 # Compared with when the email is unknown, so that the answer takes as long as for a wrong password.
@@ -31,29 +30,28 @@ signer = URLSafeTimedSerializer(required("SECRET_KEY"), salt="user/password")
 router = APIRouter(prefix="/api/session", tags=["session"])
 
 
-def session_of(user: User) -> str:
+def session_of(user: Record) -> str:
     """Returns what the cookie says. It names the password too, so that a new one ends all sessions."""
-    password = hashlib.sha256(user.password_hash.encode()).hexdigest()
-    return f"{user.id}/{password}"
+    password = hashlib.sha256(user["password_hash"].encode()).hexdigest()
+    return f"{user['id']}/{password}"
 
 
-async def current_user(request: Request, session: Session) -> User:
+async def current_user(request: Request) -> Record:
     """Returns who sent the request, or answers 401."""
     try:
         known = signer.loads(request.cookies.get(COOKIE, ""), max_age=SESSION_SECONDS)
     except BadSignature:
         raise HTTPException(401, "Sign in first.") from None
-    user = await session.get(User, uuid.UUID(known.partition("/")[0]))
+    user = await database.first_read(f"{USER} WHERE id = $1", known.partition("/")[0])
     if user is None or session_of(user) != known:
         raise HTTPException(401, "Sign in again.")
     now = datetime.now(UTC)
-    if user.seen_at is None or now - user.seen_at > timedelta(minutes=1):
-        user.seen_at = now
-        await session.commit()
+    if user["seen_at"] is None or now - user["seen_at"] > timedelta(minutes=1):
+        await database.rows("UPDATE users SET seen_at = $2 WHERE id = $1", user["id"], now)
     return user
 
 
-CurrentUser = Annotated[User, Depends(current_user)]
+CurrentUser = Annotated[Record, Depends(current_user)]
 
 
 class Credentials(BaseModel):
@@ -71,17 +69,15 @@ class Me(BaseModel):
 
 
 @router.post("")
-async def sign_in(credentials: Credentials, request: Request, response: Response, session: Session) -> Me:
+async def sign_in(credentials: Credentials, request: Request, response: Response) -> Me:
     """Checks the password and sets the cookie."""
     email = credentials.email.strip().lower()
     if await attempts.exhausted(email):
         raise HTTPException(429, "Too many wrong passwords. Try again in 15 minutes.")
-    user = await session.scalar(select(User).where(User.email == email))
-    # Gives the connection to the database back while it waits.
-    await session.commit()
+    user = await database.first_read(f"{USER} WHERE email = $1", email)
     try:
         async with turn:
-            await run_in_threadpool(hasher.verify, user.password_hash if user else NOBODY, credentials.password)
+            await run_in_threadpool(hasher.verify, user["password_hash"] if user else NOBODY, credentials.password)
     except VerifyMismatchError:
         user = None
     if user is None:
@@ -95,13 +91,13 @@ async def sign_in(credentials: Credentials, request: Request, response: Response
         samesite="lax",
         secure=request.url.scheme == "https",
     )
-    return Me(name=user.name, email=user.email)
+    return Me(name=user["name"], email=user["email"])
 
 
 @router.get("")
 async def who_am_i(user: CurrentUser) -> Me:
     """Returns the user who is signed in."""
-    return Me(name=user.name, email=user.email)
+    return Me(name=user["name"], email=user["email"])
 
 
 @router.delete("", status_code=204)

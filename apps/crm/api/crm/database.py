@@ -1,68 +1,91 @@
-"""The connection to PostgreSQL."""
+"""The connections to PostgreSQL. Each statement is a transaction of its own."""
 
+import json
 from collections.abc import AsyncIterator
-from typing import Annotated, Any
+from contextlib import asynccontextmanager
+from typing import Any
 
 import asyncpg
-from fastapi import Depends, Request, Response
+from fastapi import Request, Response
 from fastapi.responses import JSONResponse
-from sqlalchemy import text
-from sqlalchemy.exc import DBAPIError
-from sqlalchemy.exc import TimeoutError as PoolTimeoutError
-from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 
-from crm.settings import DATABASE_URL
+from crm.settings import DATABASE_URL, STATEMENT_CACHE_SIZE
 
 # The platform's pooler lets queries wait while the primary changes.
 WAIT_SECONDS = 15
+CONNECTIONS_MAX = 20
 # SQLSTATE classes and codes that say "this server, not this query": connection lost, server stopping, a former primary
 # that became read-only.
 LOST = ("08", "57P0", "25006")
 
-
-def _connect() -> Any:
-    """Connects through asyncpg, which understands `sslmode` and `sslrootcert` in the URL as psql does."""
-    return engine.dialect.dbapi.connect(
-        async_creator_fn=lambda: asyncpg.connect(
-            DATABASE_URL, timeout=WAIT_SECONDS, command_timeout=WAIT_SECONDS, statement_cache_size=0
-        ),
-        # PgBouncer may give each transaction another server, so no prepared statement may outlive its transaction.
-        prepared_statement_cache_size=0,
-        prepared_statement_name_func=lambda: "",
-    )
+Record = dict[str, Any]
+pool: asyncpg.Pool
 
 
-engine = create_async_engine(
-    "postgresql+asyncpg://", creator=_connect, pool_pre_ping=True, pool_size=10, pool_timeout=WAIT_SECONDS
-)
-sessions = async_sessionmaker(engine, expire_on_commit=False)
+async def _read_json(connection: asyncpg.Connection) -> None:
+    await connection.set_type_codec("json", encoder=json.dumps, decoder=json.loads, schema="pg_catalog")
 
 
-async def _session() -> AsyncIterator[AsyncSession]:
-    async with sessions() as session:
-        yield session
+async def _keep(_: asyncpg.Connection) -> None:
+    """No request changes a connection's settings, so resetting them would waste a round trip."""
 
 
-Session = Annotated[AsyncSession, Depends(_session)]
+@asynccontextmanager
+async def connected() -> AsyncIterator[None]:
+    """Opens the pool, which connects when it is first used."""
+    global pool
+    async with asyncpg.create_pool(
+        DATABASE_URL,
+        min_size=0,
+        max_size=CONNECTIONS_MAX,
+        timeout=WAIT_SECONDS,
+        command_timeout=WAIT_SECONDS,
+        statement_cache_size=STATEMENT_CACHE_SIZE,
+        init=_read_json,
+        reset=_keep,
+    ) as pool:
+        yield
+
+
+async def rows(query: str, *arguments: object) -> list[Record]:
+    """Runs a statement. For several in one transaction, use `pool.acquire()` and `transaction()`."""
+    async with pool.acquire(timeout=WAIT_SECONDS) as connection:
+        return [dict(record.items()) for record in await connection.fetch(query, *arguments)]
+
+
+async def row(query: str, *arguments: object) -> Record | None:
+    """Runs a statement that returns at most one row."""
+    found = await rows(query, *arguments)
+    return found[0] if found else None
+
+
+async def first_read(query: str, *arguments: object) -> Record | None:
+    """Like `row`, for the first query of a request, which must change nothing.
+
+    It is repeated if its connection turns out to be broken, so no connection needs a test before each use.
+    """
+    try:
+        return await row(query, *arguments)
+    except Exception as error:
+        if isinstance(error, TimeoutError) or not is_lost(error):
+            raise
+    await pool.expire_connections()
+    return await row(query, *arguments)
 
 
 def is_lost(error: BaseException) -> bool:
     """Tells whether `error` means that the database went away, rather than that a query was wrong."""
-    # While the database is away, waiting requests hold all connections of the pool.
-    if isinstance(error, (OSError, TimeoutError, PoolTimeoutError, asyncpg.InterfaceError)):
+    # Timeouts count too: while the database is away, waiting requests hold all connections of the pool.
+    if isinstance(error, (OSError, asyncpg.InterfaceError)):
         return True
-    cause = error.orig if isinstance(error, DBAPIError) else error
-    if isinstance(error, DBAPIError) and (error.connection_invalidated or isinstance(cause.__cause__, OSError)):
-        return True
-    code = getattr(cause, "sqlstate", None) or ""
+    code = getattr(error, "sqlstate", None) or ""
     return code.startswith(LOST)
 
 
 async def ping() -> None:
     """Raises unless the database answers and accepts writes."""
-    async with engine.connect() as connection:
-        if await connection.scalar(text("SELECT pg_is_in_recovery()")):
-            raise ConnectionError("the database is read-only")
+    if await row("SELECT WHERE pg_is_in_recovery()") is not None:
+        raise ConnectionError("the database is read-only")
 
 
 async def unavailable(_: Request, error: Exception) -> Response:

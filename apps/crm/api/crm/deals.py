@@ -1,18 +1,17 @@
 """The pipeline."""
 
 import uuid
-from datetime import UTC, datetime
+from datetime import datetime
 
 from fastapi import APIRouter, Depends
 from pydantic import BaseModel, Field
-from sqlalchemy import func, or_, select, text
 
-from crm import rows
+from crm import database
 from crm.auth import current_user
-from crm.database import Session
+from crm.database import Record
 from crm.metrics import FEATURES
-from crm.models import Account, Deal, Stage
-from crm.rows import Row, find, named
+from crm.models import Stage
+from crm.rows import PAGE, Offset, Row, find, find_account
 
 router = APIRouter(prefix="/api/deals", tags=["deals"], dependencies=[Depends(current_user)])
 
@@ -43,51 +42,48 @@ class Move(BaseModel):
     stage: Stage
 
 
-@router.get("")
-async def list_deals(session: Session) -> list[DealOut]:
-    """Returns the board: open deals, and those closed in the last 30 days."""
-    recent = Deal.moved_at > func.now() - text("interval '30 days'")
-    query = (
-        select(Deal, Account.name)
-        .join(Account)
-        .where(or_(Deal.stage.not_in([Stage.WON, Stage.LOST]), recent))
-        .order_by(Deal.moved_at.desc())
-        .limit(1000)
-    )
-    return [named(DealOut, deal, account_name=name) for deal, name in await session.execute(query)]
+ANSWER = """
+    id, account_id, title, value, stage, moved_at, (SELECT name FROM accounts WHERE id = account_id) AS account_name
+"""
+LIST = f"""
+    SELECT {ANSWER}
+      FROM (SELECT * FROM deals WHERE stage NOT IN ('won', 'lost') OR moved_at > now() - interval '30 days'
+             ORDER BY moved_at DESC, id DESC LIMIT {PAGE} OFFSET $1) page
+     ORDER BY moved_at DESC, id DESC
+"""
+MOVE = "stage = $2, moved_at = CASE WHEN stage = $2 THEN moved_at ELSE now() END"
 
 
-@router.post("", status_code=201)
-async def add_deal(body: DealIn, session: Session) -> DealOut:
+@router.get("", response_model=list[DealOut])
+async def list_deals(offset: Offset = 0) -> list[Record]:
+    """Returns a page of the board: open deals, and those closed in the last 30 days. The last to move comes first."""
+    return await database.rows(LIST, offset)
+
+
+@router.post("", status_code=201, response_model=DealOut)
+async def add_deal(body: DealIn) -> Record:
     """Adds a deal to the board."""
-    account = await find(session, Account, body.account_id)
-    deal = await rows.add(session, Deal(**body.model_dump()))
-    return named(DealOut, deal, account_name=account.name)
+    await find_account(body.account_id)
+    query = f"INSERT INTO deals (account_id, title, value, stage) VALUES ($1, $2, $3, $4) RETURNING {ANSWER}"
+    return await database.row(query, body.account_id, body.title, body.value, body.stage)
 
 
-@router.patch("/{deal_id}")
-async def move_deal(deal_id: uuid.UUID, body: Move, session: Session) -> DealOut:
+@router.patch("/{deal_id}", response_model=DealOut)
+async def move_deal(deal_id: uuid.UUID, body: Move) -> Record:
     """Moves a deal to another stage."""
     FEATURES.labels("move_deal").inc()
-    return await change(session, deal_id, body)
+    return await find("deal", f"UPDATE deals SET {MOVE} WHERE id = $1 RETURNING {ANSWER}", deal_id, body.stage)
 
 
-@router.put("/{deal_id}")
-async def change_deal(deal_id: uuid.UUID, body: DealIn, session: Session) -> DealOut:
+@router.put("/{deal_id}", response_model=DealOut)
+async def change_deal(deal_id: uuid.UUID, body: DealIn) -> Record:
     """Replaces what people may set."""
-    return await change(session, deal_id, body)
-
-
-async def change(session: Session, deal_id: uuid.UUID, body: DealIn | Move) -> DealOut:
-    """Sets the fields of `body`."""
-    deal = await find(session, Deal, deal_id)
-    account = await find(session, Account, getattr(body, "account_id", deal.account_id))
-    if body.stage != deal.stage:
-        deal.moved_at = datetime.now(UTC)
-    return named(DealOut, await rows.change(session, deal, body), account_name=account.name)
+    await find_account(body.account_id)
+    query = f"UPDATE deals SET {MOVE}, account_id = $3, title = $4, value = $5 WHERE id = $1 RETURNING {ANSWER}"
+    return await find("deal", query, deal_id, body.stage, body.account_id, body.title, body.value)
 
 
 @router.delete("/{deal_id}", status_code=204)
-async def delete_deal(deal_id: uuid.UUID, session: Session) -> None:
-    """Deletes a deal."""
-    await rows.delete(session, Deal, deal_id)
+async def delete_deal(deal_id: uuid.UUID) -> None:
+    """Deletes a deal; does nothing when it is gone already."""
+    await database.rows("DELETE FROM deals WHERE id = $1", deal_id)

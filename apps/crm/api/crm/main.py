@@ -4,19 +4,18 @@ from contextlib import asynccontextmanager
 
 import asyncpg
 from fastapi import FastAPI, Response
-from sqlalchemy.exc import SQLAlchemyError
 from starlette.datastructures import MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from crm import accounts, auth, contacts, deals, metrics, search
-from crm.database import engine, ping, unavailable
+from crm.database import connected, ping, unavailable
 
 
 @asynccontextmanager
 async def lifespan(app: FastAPI):
-    """Closes the database connections at the end."""
-    yield
-    await engine.dispose()
+    """Keeps the database connections while the server runs."""
+    async with connected():
+        yield
 
 
 class LeaveConnections:
@@ -41,7 +40,7 @@ app.state.stopping = False
 app.state.met_database = False
 app.add_middleware(metrics.CountRequests)
 app.add_middleware(LeaveConnections)
-for failure in (SQLAlchemyError, asyncpg.PostgresError, OSError):
+for failure in (asyncpg.InterfaceError, asyncpg.PostgresError, OSError):
     app.add_exception_handler(failure, unavailable)
 for module in (auth, accounts, contacts, deals, search, metrics):
     app.include_router(module.router)

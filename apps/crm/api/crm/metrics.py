@@ -4,10 +4,9 @@ import time
 
 from fastapi import APIRouter, Response
 from prometheus_client import CONTENT_TYPE_LATEST, Counter, Gauge, Histogram, generate_latest
-from sqlalchemy import text
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from crm.database import engine, is_lost
+from crm import database
 
 # The name that most frameworks use, so that `ennead app list` and ready-made dashboards find it.
 SECONDS = Histogram(
@@ -57,15 +56,12 @@ async def metrics() -> Response:
     ACTIVE_USERS.set(float("nan"))
     PIPELINE.clear()
     try:
-        async with engine.connect() as connection:
-            users = await connection.scalar(
-                text("SELECT count(*) FROM users WHERE seen_at > now() - interval '15 minutes'")
-            )
-            stages = await connection.execute(text("SELECT stage, sum(value) FROM deals GROUP BY stage"))
-            ACTIVE_USERS.set(users)
-            for stage, value in stages:
-                PIPELINE.labels(stage).set(value)
+        users = await database.first_read("SELECT count(*) FROM users WHERE seen_at > now() - interval '15 minutes'")
+        stages = await database.rows("SELECT stage, sum(value) FROM deals GROUP BY stage")
+        ACTIVE_USERS.set(users["count"])
+        for stage in stages:
+            PIPELINE.labels(stage["stage"]).set(stage["sum"])
     except Exception as error:
-        if not is_lost(error):
+        if not database.is_lost(error):
             raise
     return Response(generate_latest(), media_type=CONTENT_TYPE_LATEST)

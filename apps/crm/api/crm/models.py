@@ -1,4 +1,4 @@
-"""The tables."""
+"""The tables, from which Alembic makes migrations. Requests use SQL: loading objects took most of their time."""
 
 import enum
 import uuid
@@ -14,7 +14,7 @@ class Base(DeclarativeBase):
 
     type_annotation_map: ClassVar = {str: Text, datetime: DateTime(timezone=True)}
 
-    id: Mapped[uuid.UUID] = mapped_column(primary_key=True, default=uuid.uuid4)
+    id: Mapped[uuid.UUID] = mapped_column(primary_key=True, server_default=func.gen_random_uuid())
     created_at: Mapped[datetime] = mapped_column(server_default=func.now())
 
 
@@ -49,7 +49,7 @@ class Account(Base):
     """A company that we sell to."""
 
     __tablename__ = "accounts"
-    __table_args__ = (searched("accounts", "name"),)
+    __table_args__ = (searched("accounts", "name"), Index("ix_accounts_order", "name", "id"))
 
     name: Mapped[str]
     industry: Mapped[str] = mapped_column(server_default="")
@@ -60,7 +60,11 @@ class Contact(Base):
     """A person at an account."""
 
     __tablename__ = "contacts"
-    __table_args__ = (searched("contacts", "name"), searched("contacts", "email"))
+    __table_args__ = (
+        searched("contacts", "name"),
+        searched("contacts", "email"),
+        Index("ix_contacts_order", "name", "id"),
+    )
 
     account_id: Mapped[uuid.UUID] = mapped_column(ForeignKey("accounts.id", ondelete="CASCADE"), index=True)
     name: Mapped[str]
@@ -73,7 +77,7 @@ class Deal(Base):
     """A possible sale."""
 
     __tablename__ = "deals"
-    __table_args__ = (searched("deals", "title"),)
+    __table_args__ = (searched("deals", "title"), Index("ix_deals_order", "moved_at", "id"))
 
     account_id: Mapped[uuid.UUID] = mapped_column(ForeignKey("accounts.id", ondelete="CASCADE"), index=True)
     title: Mapped[str]

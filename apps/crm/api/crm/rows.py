@@ -1,57 +1,44 @@
-"""What requests share that read and change rows."""
+"""What requests share that read and change rows.
+
+Requests return plain records, and FastAPI validates each once, against the `response_model`.
+"""
 
 import uuid
-from typing import TypeVar
+from typing import Annotated
 
-from fastapi import HTTPException
-from pydantic import BaseModel, ConfigDict
+from fastapi import HTTPException, Query
+from pydantic import BaseModel
 
-from crm.database import Session
-from crm.models import Base
+from crm import database
+from crm.database import Record
 
-Table = TypeVar("Table", bound=Base)
+# A list is complete when a page has fewer rows. The frontend knows this number.
+PAGE = 50
+
+Offset = Annotated[int, Query(ge=0, le=10**9, description=f"Rows to skip. A page has {PAGE}.")]
+Filter = Annotated[str, Query(max_length=100, description="Only rows that contain this text.")]
 
 
 class Row(BaseModel):
     """An answer that is read from a row of the database."""
 
-    model_config = ConfigDict(from_attributes=True)
     id: uuid.UUID
 
 
-Answer = TypeVar("Answer", bound=Row)
-
-
-def named(model: type[Answer], row: Base, **more: object) -> Answer:
-    """Makes an answer of a row and of what was joined to it."""
-    return model.model_validate(row).model_copy(update=more)
-
-
-async def find(session: Session, table: type[Table], row_id: uuid.UUID) -> Table:
-    """Returns the row, or answers 404."""
-    row = await session.get(table, row_id)
+async def find(what: str, query: str, *arguments: object) -> Record:
+    """Returns the row of a statement, or answers 404."""
+    row = await database.row(query, *arguments)
     if row is None:
-        raise HTTPException(404, f"There is no {table.__name__.lower()} with this id.")
+        raise HTTPException(404, f"There is no {what} with this id.")
     return row
 
 
-async def add(session: Session, row: Table) -> Table:
-    """Stores a new row."""
-    session.add(row)
-    await session.commit()
-    return row
+async def find_account(account_id: uuid.UUID) -> Record:
+    """Returns the `account_name` that answers about contacts and deals have, or answers 404."""
+    return await find("account", "SELECT name AS account_name FROM accounts WHERE id = $1", account_id)
 
 
-async def change(session: Session, row: Table, body: BaseModel) -> Table:
-    """Sets the fields of `body`."""
-    for field, value in body:
-        setattr(row, field, value)
-    await session.commit()
-    return row
-
-
-async def delete(session: Session, table: type[Base], row_id: uuid.UUID) -> None:
-    """Deletes the row; does nothing when it is gone already."""
-    if row := await session.get(table, row_id):
-        await session.delete(row)
-        await session.commit()
+def containing(text: str) -> str:
+    """Returns the pattern with which ILIKE finds `text` anywhere."""
+    escaped = text.replace("\\", r"\\").replace("%", r"\%").replace("_", r"\_")
+    return f"%{escaped}%"

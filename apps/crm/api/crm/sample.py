@@ -4,13 +4,14 @@ import asyncio
 import os
 import random
 import secrets
+import uuid
 from datetime import UTC, datetime, timedelta
 
-from sqlalchemy import select
+import asyncpg
 
+from crm import database
 from crm.auth import hasher
-from crm.database import engine, sessions
-from crm.models import Account, Activity, Contact, Deal, Stage, User
+from crm.models import Stage
 
 EMAIL = "ada@example.com"
 COMPANIES = [
@@ -35,59 +36,42 @@ HISTORY = [
 ]
 
 
+async def add_account(db: asyncpg.Connection, pick: random.Random, user: uuid.UUID, name: str, industry: str) -> None:
+    """Adds an account with some contacts, deals and history."""
+    now = datetime.now(UTC)
+    domain = "".join(letter for letter in name.lower().replace("é", "e") if letter.isalnum()) + ".example"
+    query = "INSERT INTO accounts (name, industry, website) VALUES ($1, $2, $3) RETURNING id"
+    account = await db.fetchval(query, name, industry, f"https://{domain}")
+
+    for first in pick.sample(FIRST, pick.randint(1, 3)):
+        last, title, phone = pick.choice(LAST), pick.choice(TITLES), f"+49 30 5550 {pick.randint(1000, 9999)}"
+        query = "INSERT INTO contacts (account_id, name, title, email, phone) VALUES ($1, $2, $3, $4, $5)"
+        await db.execute(query, account, f"{first} {last}", title, f"{first}.{last}@{domain}".lower(), phone)
+    for title in pick.sample(DEALS, pick.randint(1, 2)):
+        value, stage = pick.randint(4, 90) * 1000, pick.choices(list(Stage), [6, 5, 4, 3, 3, 1])[0]
+        query = "INSERT INTO deals (account_id, title, value, stage, moved_at) VALUES ($1, $2, $3, $4, $5)"
+        await db.execute(query, account, title, value, stage, now - timedelta(days=pick.randint(0, 25)))
+    for kind, entry in pick.sample(HISTORY, pick.randint(2, 4)):
+        when = now - timedelta(days=pick.randint(1, 60), minutes=pick.randint(0, 600))
+        query = "INSERT INTO activities (account_id, user_id, kind, text, created_at) VALUES ($1, $2, $3, $4, $5)"
+        await db.execute(query, account, user, kind, entry, when)
+
+
 async def main() -> None:
     """Adds the data once; a second run changes nothing."""
     password = os.environ.get("SAMPLE_PASSWORD") or secrets.token_urlsafe(9)
     # The same seed, so everybody sees the same companies.
     pick = random.Random(7)
-    now = datetime.now(UTC)
-    async with sessions() as session:
-        if await session.scalar(select(User).filter_by(email=EMAIL)):
+    query = "INSERT INTO users (email, name, password_hash) VALUES ($1, $2, $3) ON CONFLICT DO NOTHING RETURNING id"
+    async with database.connected(), database.pool.acquire() as db, db.transaction():
+        user = await db.fetchval(query, EMAIL, "Ada Winter", hasher.hash(password))
+        if user is None:
             print(f"The sample data is there already. Sign in as {EMAIL}.")
             return
-        user = User(email=EMAIL, name="Ada Winter", password_hash=hasher.hash(password))
-        session.add(user)
-        await session.flush()
         for name, industry in COMPANIES:
-            domain = "".join(letter for letter in name.lower().replace("é", "e") if letter.isalnum()) + ".example"
-            account = Account(name=name, industry=industry, website=f"https://{domain}")
-            session.add(account)
-            await session.flush()
-            for first in pick.sample(FIRST, pick.randint(1, 3)):
-                last = pick.choice(LAST)
-                session.add(
-                    Contact(
-                        account_id=account.id,
-                        name=f"{first} {last}",
-                        title=pick.choice(TITLES),
-                        email=f"{first}.{last}@{domain}".lower(),
-                        phone=f"+49 30 5550 {pick.randint(1000, 9999)}",
-                    )
-                )
-            for title in pick.sample(DEALS, pick.randint(1, 2)):
-                session.add(
-                    Deal(
-                        account_id=account.id,
-                        title=title,
-                        value=pick.randint(4, 90) * 1000,
-                        stage=pick.choices(list(Stage), [6, 5, 4, 3, 3, 1])[0],
-                        moved_at=now - timedelta(days=pick.randint(0, 25)),
-                    )
-                )
-            for kind, entry in pick.sample(HISTORY, pick.randint(2, 4)):
-                when = now - timedelta(days=pick.randint(1, 60), minutes=pick.randint(0, 600))
-                session.add(Activity(account_id=account.id, user_id=user.id, kind=kind, text=entry, created_at=when))
-        await session.commit()
+            await add_account(db, pick, user, name, industry)
     print(f"Added {len(COMPANIES)} accounts. Sign in as {EMAIL} with the password {password}")
 
 
-async def run() -> None:
-    """Closes the connections at the end."""
-    try:
-        await main()
-    finally:
-        await engine.dispose()
-
-
 if __name__ == "__main__":
-    asyncio.run(run())
+    asyncio.run(main())

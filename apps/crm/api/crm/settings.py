@@ -13,3 +13,5 @@ def required(name: str) -> str:
 
 
 DATABASE_URL = required("DATABASE_URL")
+# A statement that is prepared already takes one round trip instead of two.
+STATEMENT_CACHE_SIZE = int(os.environ.get("STATEMENT_CACHE_SIZE", "100"))

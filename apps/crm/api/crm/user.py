@@ -4,22 +4,17 @@ import asyncio
 import secrets
 import sys
 
-from sqlalchemy import select
-
+from crm import database
 from crm.auth import hasher
-from crm.database import engine, sessions
-from crm.models import User
 
 
 async def main(email: str, name: str) -> None:
     """Prints the new password, which is stored only as a hash."""
     password = secrets.token_urlsafe(12)
-    async with sessions() as session:
-        user = await session.scalar(select(User).filter_by(email=email.lower())) or User(email=email.lower())
-        user.name, user.password_hash = name, hasher.hash(password)
-        session.add(user)
-        await session.commit()
-    await engine.dispose()
+    query = """INSERT INTO users (email, name, password_hash) VALUES ($1, $2, $3)
+               ON CONFLICT (email) DO UPDATE SET name = $2, password_hash = $3"""
+    async with database.connected():
+        await database.rows(query, email.lower(), name, hasher.hash(password))
     print(f"{email} signs in with the password {password}")
 
 

@@ -2,11 +2,13 @@
 
 import asyncio
 
+import asyncpg
 from alembic import context
 from sqlalchemy import Connection, text
+from sqlalchemy.ext.asyncio import create_async_engine
 
-from crm.database import engine
 from crm.models import Base
+from crm.settings import DATABASE_URL
 
 # Any number, as long as nothing else in this database locks it.
 LOCK = 20_170_117
@@ -21,7 +23,17 @@ def migrate(connection: Connection) -> None:
 
 
 async def main() -> None:
-    """Connects as the api does."""
+    """Connects through asyncpg, which understands `sslmode` and `sslrootcert` in the URL as psql does."""
+
+    def connect() -> object:
+        # PgBouncer may give each transaction another server, so no prepared statement may outlive its transaction.
+        return engine.dialect.dbapi.connect(
+            async_creator_fn=lambda: asyncpg.connect(DATABASE_URL, statement_cache_size=0),
+            prepared_statement_cache_size=0,
+            prepared_statement_name_func=lambda: "",
+        )
+
+    engine = create_async_engine("postgresql+asyncpg://", creator=connect)
     async with engine.connect() as connection:
         await connection.run_sync(migrate)
         await connection.commit()

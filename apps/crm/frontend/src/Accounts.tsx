@@ -1,16 +1,16 @@
 import { Avatar, Button, Group, Loader, Paper, SimpleGrid, Text, Title } from "@mantine/core";
 import { useDisclosure } from "@mantine/hooks";
 import { IconPlus } from "@tabler/icons-react";
-import { useQuery } from "@tanstack/react-query";
 import { Link, useNavigate } from "react-router";
 
 import { AccountForm } from "./AccountForm";
-import { type Account, api, euros } from "./api";
+import { type Account, euros } from "./api";
+import { usePages } from "./pages";
 
 export function Accounts() {
   const navigate = useNavigate();
   const [adding, add] = useDisclosure();
-  const { data: accounts } = useQuery({ queryKey: ["accounts"], queryFn: () => api<Account[]>("GET", "/accounts") });
+  const { rows: accounts, more } = usePages<Account>("accounts");
   if (!accounts) return <Loader />;
   return (
     <>
@@ -35,6 +35,7 @@ export function Accounts() {
           </Paper>
         ))}
       </SimpleGrid>
+      {more}
       {adding && <AccountForm account={{}} onClose={(saved) => (saved ? navigate(`/accounts/${saved.id}`) : add.close())} />}
     </>
   );

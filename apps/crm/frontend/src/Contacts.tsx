@@ -1,20 +1,17 @@
 import { Anchor, Avatar, Button, Group, Loader, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { IconFilter, IconPlus } from "@tabler/icons-react";
-import { useQuery } from "@tanstack/react-query";
 import { useState } from "react";
 import { Link } from "react-router";
 
-import { api, type Contact } from "./api";
+import type { Contact } from "./api";
 import { ContactForm } from "./ContactForm";
+import { usePages } from "./pages";
 
 export function Contacts() {
   const [filter, setFilter] = useState("");
   const [editing, edit] = useState<Partial<Contact> | null>(null);
-  const { data: contacts } = useQuery({ queryKey: ["contacts"], queryFn: () => api<Contact[]>("GET", "/contacts") });
-  if (!contacts) return <Loader />;
-  const shown = contacts.filter((contact) =>
-    `${contact.name} ${contact.account_name} ${contact.title}`.toLowerCase().includes(filter.toLowerCase()),
-  );
+  const { rows: shown, more } = usePages<Contact>("contacts", filter);
+  if (!shown) return <Loader />;
   return (
     <>
       <Group justify="space-between" mb="md">
@@ -29,6 +26,7 @@ export function Contacts() {
         placeholder="Name, company or role"
         aria-label="Filter contacts"
         leftSection={<IconFilter size={16} />}
+        maxLength={100}
         value={filter}
         onChange={(event) => setFilter(event.currentTarget.value)}
       />
@@ -42,6 +40,7 @@ export function Contacts() {
           </Text>
         )}
       </Paper>
+      {more}
       {editing && <ContactForm contact={editing} onClose={() => edit(null)} />}
     </>
   );

@@ -1,12 +1,13 @@
 import { DragDropContext, Draggable, Droppable, type DropResult } from "@hello-pangea/dnd";
 import { Anchor, Badge, Button, Group, Loader, Paper, Stack, Text, Title } from "@mantine/core";
 import { IconPlus } from "@tabler/icons-react";
-import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { type InfiniteData, useMutation, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { Link } from "react-router";
 
 import { api, date, type Deal, euros, type Stage, STAGES } from "./api";
 import { DealForm } from "./DealForm";
+import { usePages } from "./pages";
 
 export const COLORS: Record<Stage, string> = {
   lead: "gray",
@@ -23,23 +24,20 @@ const sum = (deals: Deal[]) => deals.reduce((total, deal) => total + deal.value,
 export function Pipeline() {
   const queries = useQueryClient();
   const [editing, edit] = useState<Partial<Deal> | null>(null);
-  const { data: deals } = useQuery({
-    queryKey: ["deals"],
-    queryFn: () => api<Deal[]>("GET", "/deals"),
-    // Colleagues move deals too.
-    refetchInterval: 15_000,
-  });
+  // Colleagues move deals too.
+  const { rows: deals, more } = usePages<Deal>("deals", "", 15_000);
   const move = useMutation({
     mutationFn: ({ id, stage }: { id: string; stage: Stage }) => api<Deal>("PATCH", `/deals/${id}`, { stage }),
     // The card stays where it was dropped; it goes back only if the server refuses.
     onMutate: async ({ id, stage }) => {
       await queries.cancelQueries({ queryKey: ["deals"] });
-      const before = queries.getQueryData<Deal[]>(["deals"]) ?? [];
-      const moved = before.filter((deal) => deal.id === id).map((deal) => ({ ...deal, stage, moved_at: new Date().toISOString() }));
-      queries.setQueryData(["deals"], [...moved, ...before.filter((deal) => deal.id !== id)]);
+      const before = queries.getQueryData<InfiniteData<Deal[]>>(["deals", ""])!;
+      const moved = { ...before.pages.flat().find((deal) => deal.id === id)!, stage, moved_at: new Date().toISOString() };
+      const pages = before.pages.map((page) => page.map((deal) => (deal.id === id ? moved : deal)));
+      queries.setQueryData(["deals", ""], { ...before, pages });
       return before;
     },
-    onError: (_error, _move, before) => queries.setQueryData(["deals"], before),
+    onError: (_error, _move, before) => queries.setQueryData(["deals", ""], before),
     onSettled: () => queries.invalidateQueries(),
   });
 
@@ -49,6 +47,7 @@ export function Pipeline() {
   }
 
   if (!deals) return <Loader />;
+  deals.sort((one, other) => Date.parse(other.moved_at) - Date.parse(one.moved_at));
   const open = deals.filter(isOpen);
   return (
     <>
@@ -56,7 +55,7 @@ export function Pipeline() {
         <div>
           <Title order={2}>Pipeline</Title>
           <Text c="dimmed">
-            {euros(sum(open))} in {open.length} open deals
+            {euros(sum(open))} in {open.length} open deals{more && ", of those that moved last"}
           </Text>
         </div>
         <Button leftSection={<IconPlus size={18} />} onClick={() => edit({})}>
@@ -66,24 +65,29 @@ export function Pipeline() {
       <DragDropContext onDragEnd={drop}>
         <div className="board">
           {STAGES.map((stage) => (
-            <Column key={stage} stage={stage} deals={deals.filter((deal) => deal.stage === stage)} onOpen={edit} />
+            <Column key={stage} stage={stage} deals={deals.filter((deal) => deal.stage === stage)} isPart={!!more} onOpen={edit} />
           ))}
         </div>
       </DragDropContext>
+      {more}
       {editing && <DealForm deal={editing} onClose={() => edit(null)} />}
     </>
   );
 }
 
-function Column({ stage, deals, onOpen }: { stage: Stage; deals: Deal[]; onOpen: (deal: Deal) => void }) {
+type ColumnProps = { stage: Stage; deals: Deal[]; isPart: boolean; onOpen: (deal: Deal) => void };
+
+function Column({ stage, deals, isPart, onOpen }: ColumnProps) {
+  // Pages that are not loaded may have more deals.
+  const plus = isPart ? "+" : "";
   return (
     <section className="column" aria-label={stage}>
       <Group justify="space-between" mb="xs" wrap="nowrap">
         <Badge variant="light" color={COLORS[stage]}>
-          {stage} · {deals.length}
+          {stage} · {deals.length + plus}
         </Badge>
         <Text size="xs" c="dimmed">
-          {euros(sum(deals))}
+          {euros(sum(deals)) + plus}
         </Text>
       </Group>
       <Droppable droppableId={stage}>

@@ -1,8 +1,9 @@
 import { Button, Group, Modal, Select, Stack } from "@mantine/core";
-import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
-import type { FormEvent, ReactNode } from "react";
+import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { type FormEvent, type ReactNode, useState } from "react";
 
 import { type Account, api } from "./api";
+import { usePages } from "./pages";
 
 // Saves a form: adds a row, or changes the one with `id`. Also deletes it.
 export function useRow<Row>(path: string, id: string | undefined, onDone: (row?: Row) => void) {
@@ -53,14 +54,16 @@ export function RowForm({ title, onClose, onSubmit, saving, onDelete, children }
 }
 
 export function AccountSelect(props: { value?: string; onChange: (id: string | null) => void; error?: ReactNode }) {
-  const accounts = useQuery({ queryKey: ["accounts"], queryFn: () => api<Account[]>("GET", "/accounts") });
+  const [typed, setTyped] = useState("");
+  const { rows: accounts } = usePages<Account>("accounts", typed.slice(0, 100));
   return (
     <Select
       label="Account"
       withAsterisk
       searchable
+      onSearchChange={setTyped}
       nothingFoundMessage="No such account"
-      data={accounts.data?.map((account) => ({ value: account.id, label: account.name })) ?? []}
+      data={accounts?.map((account) => ({ value: account.id, label: account.name })) ?? []}
       {...props}
     />
   );
