@@ -12,7 +12,7 @@ pub(crate) enum Bench {
     /// How long writes stop after each fault, and how many are lost
     Failover(bench_failover::Options),
     /// How many requests and connections a small platform handles, compared with a bare PostgreSQL
-    App,
+    App(bench_app::Options),
     /// How long deploys, a rollback and `status` take, compared with the previous release
     Deploy(bench_deploy::Options),
     /// How long the CRM's pages take through each site, with and without the distance between them
@@ -29,7 +29,7 @@ pub(crate) enum Bench {
 pub(crate) fn run(bench: &Bench) -> anyhow::Result<()> {
     match bench {
         Bench::Failover(options) => bench_failover::run(options),
-        Bench::App => bench_app::run(),
+        Bench::App(options) => bench_app::run(options),
         Bench::Deploy(options) => bench_deploy::run(options),
         Bench::Distance(options) => bench_distance::run(options),
         Bench::Idle(options) => bench_idle::run(options),

@@ -40,6 +40,16 @@ pub fn end_process_group() -> std::io::Result<()> {
     Ok(rustix::process::kill_current_process_group(rustix::process::Signal::TERM)?)
 }
 
+/// Raises this process's limit of open files as far as its account allows.
+pub fn allow_most_open_files() -> std::io::Result<()> {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+    // macOS reports no maximum, but refuses more than `OPEN_MAX`.
+    let limit = getrlimit(Resource::Nofile);
+    let current = limit.maximum.or(limit.current.max(Some(10_240)));
+    Ok(setrlimit(Resource::Nofile, Rlimit { current, ..limit })?)
+}
+
 /// Returns who runs this process, as `account@machine`. With `sudo`, it is the account that called
 /// `sudo`.
 pub fn person() -> String {

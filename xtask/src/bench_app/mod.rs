@@ -1,4 +1,5 @@
-//! Measures how much load a small platform handles with a minimal application, and writes the page.
+//! Measures how much load a small platform handles with a minimal application and with the CRM,
+//! and writes the page.
 
 use std::fmt::Write as _;
 use std::fs::{self, File};
@@ -15,6 +16,12 @@ const DIR: &str = "target/bench-app";
 const RATES: [u32; 5] = [50_000, 100_000, 150_000, 200_000, 300_000];
 /// The applications in `spec.toml`, and how each reaches its database.
 const MODES: [(&str, &str); 2] = [("visits", "sessions"), ("pooled", "pooler")];
+/// Requests a minute to the CRM. Each is twice the one before.
+const CRM_RATES: [u32; 4] = [3000, 6000, 12_000, 24_000];
+/// The last bytes of the addresses that send. The load balancer logs only a part of a busy
+/// address's requests, so fewer addresses would make the logs look cheap.
+const SOURCES: std::ops::Range<u8> = 120..240;
+const CONNECTIONS: u32 = 120;
 const PLAN_RATE: u32 = 100_000;
 /// Shell commands that change to the directory with the cgroups of services, in either cgroup
 /// layout.
@@ -32,7 +39,15 @@ fn site(name: &str, location: &str, number: u8) -> String {
     )
 }
 
-pub(crate) fn run() -> anyhow::Result<()> {
+/// Options of `cargo xtask bench app`.
+#[derive(clap::Args)]
+pub(crate) struct Options {
+    /// Leave the lab running, also after a failure
+    #[arg(long)]
+    keep: bool,
+}
+
+pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     crate::run(crate::cargo().args(["build", "--package", "ennead"]))?;
 
     fs::create_dir_all(format!("{DIR}/visits"))?;
@@ -44,10 +59,16 @@ pub(crate) fn run() -> anyhow::Result<()> {
     go.current_dir("apps/visits").env("CGO_ENABLED", "0");
     crate::run(go.args(["build", "-buildvcs=false", "-o", &format!("../../{DIR}/visits/visits")]))?;
 
+    crate::run(Command::new("scripts/install-packages").arg("nghttp2-client"))?;
+    crate::run(Command::new("scripts/base-images").arg("python"))?;
+    let copy = r#"rm -rf "$0"; cp -r apps/crm/api "$0""#;
+    crate::run(Command::new("sh").args(["-ec", copy, &format!("{DIR}/crm-api")]))?;
+
     // A killed benchmark leaves its lab behind.
     output(&mut ennead(&["lab", "down"]))?;
     let page = measure();
-    let removed = output(&mut ennead(&["lab", "down"]));
+    let removed =
+        if options.keep { Ok(String::new()) } else { output(&mut ennead(&["lab", "down"])) };
     let page = page?;
 
     let before = fs::read_to_string(PAGE).unwrap_or_default();
@@ -62,33 +83,25 @@ fn measure() -> anyhow::Result<String> {
         output(&mut ennead(command))?;
     }
 
+    let sources = add_sources()?;
+
     let mut page = format!(
         "# Measurements of load\n\nWritten by `cargo xtask bench app`. Two servers and the client share a machine with {}.\n\n\
-         ## Requests\n\nEach goes over HTTPS through the entry to a pod of `apps/visits`, which makes one indexed query. \
-         The last columns are CPU time for one request, in microseconds.\n\n\
-         | connection | a minute, asked | reached | failed | p50 | p99 | entry | application | route and pooler | PostgreSQL | logs | others | all |\n\
+         ## Requests\n\nEach goes over HTTPS through the entry, with its default limits, from one of {} addresses. `apps/visits` makes one \
+         indexed query, with sessions or through the pooler. The CRM has 10,000 accounts, and gets [a mix of its pages](../../apps/crm/api/crm/load.py) \
+         from 200 users. The last columns are CPU time for one request, in microseconds.\n\n\
+         | application | a minute, asked | reached | failed | p50 | p99 | entry | application | route and pooler | PostgreSQL | logs | others | all |\n\
          |---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
-        machine()?
+        machine()?,
+        SOURCES.len()
     );
 
     for (app, mode) in MODES {
-        for rate in RATES {
-            let report = load(app, rate, 100, SECONDS)?;
-            let parts =
-                report["cost"]["parts_us"].as_array().context("the drill reported no cost")?;
-            let parts: Vec<f64> = parts.iter().filter_map(|part| part[1].as_f64()).collect();
-            let cells =
-                parts.iter().copied().chain([parts.iter().sum()]).map(|it| format!("{it:.0}"));
-            let cells = cells.collect::<Vec<_>>().join(" | ");
-            let row = format!("| {mode} | {rate} | {} | {cells} |", answer_cells(&report));
-            // A later step may fail, and then no page is written.
-            println!("{row}");
-            writeln!(page, "{row}")?;
-            if report["passed"] != true {
-                break;
-            }
-        }
+        page += &rows(mode, &RATES, &["--from", &sources, "--app", app, "/visits/last"])?;
     }
+    let [headers, requests] = prepare_the_crm()?;
+    let files = ["--headers", &headers, "--requests", &requests];
+    page += &rows("CRM", &CRM_RATES, &[["--from", &sources, "--app", "crm-api"], files].concat())?;
 
     // Dropped log lines cost little, and would make the figures look better than they are.
     let dropped =
@@ -97,15 +110,61 @@ fn measure() -> anyhow::Result<String> {
 
     writeln!(
         page,
-        "\nThe same program on a bare PostgreSQL, without TLS, pooler and logs, takes {:.0} microseconds at {PLAN_RATE} a minute.",
+        "\n`apps/visits` on a bare PostgreSQL, without TLS, pooler and logs, takes {:.0} microseconds at {PLAN_RATE} a minute.",
         bare()?
     )?;
-    Ok(page + &connections()?)
+    Ok(page + &connections(&sources)?)
 }
 
-fn load(app: &str, rate: u32, connections: u32, seconds: u32) -> anyhow::Result<Value> {
-    let options = format!("--rate {rate} --connections {connections} --seconds {seconds} --json");
-    let mut drill = ennead(&["drill", "load", "--app", app, "/visits/last"]);
+/// Gives this machine more addresses on the lab's link, which go with the lab. Returns them as a
+/// value for `--from`.
+fn add_sources() -> anyhow::Result<String> {
+    let own = output(&mut on("data", "echo ${SSH_CLIENT%% *}"))?;
+    let (network, _) = own.rsplit_once('.').context("the node has not seen our address")?;
+    let shown = output(Command::new("ip").args(["-brief", "address", "show", "to", own.trim()]))?;
+    let link = shown.split(['@', ' ']).next().unwrap_or_default();
+
+    let sources: Vec<String> = SOURCES.map(|last| format!("{network}.{last}")).collect();
+    for source in &sources {
+        output(Command::new("ip").args(["address", "add", &format!("{source}/32"), "dev", link]))?;
+    }
+    Ok(sources.join(","))
+}
+
+/// Fills the CRM's database. Returns the files with the headers and the requests.
+fn prepare_the_crm() -> anyhow::Result<[String; 2]> {
+    let load = |what| ennead(&["app", "exec", "crm-api", "--", "python", "-m", "crm.load", what]);
+    output(&mut load("fill"))?;
+    for what in ["headers", "requests"] {
+        fs::write(format!("{DIR}/{what}"), output(&mut load(what))?)?;
+    }
+    Ok(["headers", "requests"].map(|what| format!("{DIR}/{what}")))
+}
+
+/// Returns a row for each rate, up to the first that is not reached.
+fn rows(name: &str, rates: &[u32], arguments: &[&str]) -> anyhow::Result<String> {
+    let mut rows = String::new();
+    for &rate in rates {
+        let report = load(arguments, rate, CONNECTIONS)?;
+        let parts = report["cost"]["parts_us"].as_array().context("the drill reported no cost")?;
+        let parts: Vec<f64> = parts.iter().filter_map(|part| part[1].as_f64()).collect();
+        let cells = parts.iter().copied().chain([parts.iter().sum()]).map(|it| format!("{it:.0}"));
+        let cells = cells.collect::<Vec<_>>().join(" | ");
+
+        let row = format!("| {name} | {rate} | {} | {cells} |", answer_cells(&report));
+        // A later step may fail, and then no page is written.
+        println!("{row}");
+        writeln!(rows, "{row}")?;
+        if report["passed"] != true {
+            break;
+        }
+    }
+    Ok(rows)
+}
+
+fn load(arguments: &[&str], rate: u32, connections: u32) -> anyhow::Result<Value> {
+    let options = format!("--rate {rate} --connections {connections} --seconds {SECONDS} --json");
+    let mut drill = ennead(&[&["drill", "load"], arguments].concat());
     let report = drill.args(options.split(' ')).stderr(Stdio::inherit()).output()?.stdout;
     serde_json::from_slice(&report).context("the drill gave no report")
 }
@@ -142,14 +201,15 @@ fn bare() -> anyhow::Result<f64> {
     Ok((after - before) / f64::from(requests))
 }
 
-fn connections() -> anyhow::Result<String> {
+fn connections(sources: &str) -> anyhow::Result<String> {
     fs::write(
         format!("{DIR}/ennead.toml"),
         [include_str!("spec.toml"), &site("other", "nbg1", 2), &site("third", "hel1", 3)].concat(),
     )?;
     output(&mut ennead(&["up"]))?;
 
-    let (report, entry) = growth("other", "haproxy-public", || load("visits", 30_000, 10_000, 20))?;
+    let arguments = ["--from", sources, "--app", "visits", "/visits/last"];
+    let (report, entry) = growth("other", "haproxy-public", || load(&arguments, 30_000, 10_000))?;
 
     let login = ["app", "exec", "pooled", "--", "/ennead/busybox", "sh", "-c", "env | grep ^PG"];
     fs::write(format!("{DIR}/login"), output(&mut ennead(&login))?)?;

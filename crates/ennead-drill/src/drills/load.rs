@@ -14,6 +14,7 @@ use ennead_platform::session::{Session, cancelled_by_ctrl_c};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
 use futures::future::try_join_all;
+use reqwest::header::HeaderMap;
 
 use super::apps::app_with_users;
 use crate::LOAD;
@@ -21,20 +22,27 @@ use crate::evidence::{self, Case};
 use crate::frame::{audited, require_permission, stopped};
 use crate::traffic::cost::{Cost, Reading, cost};
 use crate::traffic::load::{Answers, Load};
+use crate::traffic::requests::Request;
 use crate::traffic::users::Page;
 
 /// How long the platform is measured without the drill's requests.
 const QUIET: Duration = Duration::from_secs(10);
 /// The fraction of the requested rate that must be reached.
 const RATE_LEAST: f64 = 0.95;
+/// How many requests of a mix are checked for a route first. A mix may have thousands.
+const ROUTES_CHECKED: usize = 20;
 
 /// The requests to send.
 #[derive(Debug)]
 pub struct Options<'a> {
     /// By default the first application with a route.
     pub app: Option<&'a AppName>,
-    /// The paths that each connection requests in turn; if empty, the application's own.
-    pub paths: &'a [String],
+    /// What each connection sends in turn; if empty, a request for the application's own path.
+    pub requests: &'a [Request],
+    /// The headers of each user.
+    pub users: &'a [HeaderMap],
+    /// This machine's addresses to send from; if empty, the system chooses.
+    pub sources: &'a [Ipv4Addr],
     /// Requests a minute.
     pub rate: u32,
     pub connections: u32,
@@ -62,22 +70,20 @@ pub async fn run(
 
     let spec = session.spec();
     let app = app_with_users(session.spec(), options.app)?;
-    if let Some(path) = options.paths.iter().find(|path| !path.starts_with('/')) {
-        return Err(CommandError::usage(format!("the path {path} must begin with /")));
-    }
 
     let addresses = session.public_addresses().await?;
     require_room(&session, options, addresses.len())?;
 
     let host = host(&spec.context(), app);
-    let app_path = [app.route.as_ref().map_or("/", |route| route.path.as_str()).to_owned()];
-    let paths = if options.paths.is_empty() { &app_path[..] } else { options.paths };
+    let app_path = app.route.as_ref().map_or("/", |route| route.path.as_str());
+    let own = [Request::get(app_path).map_err(CommandError::usage)?];
+    let requests = if options.requests.is_empty() { &own[..] } else { options.requests };
     require_routes(&session).await?;
-    require_applications(&host, paths, &addresses).await?;
+    require_applications(&host, requests, &addresses).await?;
 
-    let urls = paths.iter().map(|path| format!("https://{host}{path}")).collect();
-    let Options { rate, connections, seconds, .. } = *options;
-    let load = Load { addresses: &addresses, urls, rate, connections, seconds };
+    let Options { rate, connections, seconds, users, sources, .. } = *options;
+    let (addresses, host) = (&addresses[..], host.as_str());
+    let load = Load { addresses, sources, host, requests, users, rate, connections, seconds };
 
     let rehearsal = async {
         let mut case =
@@ -98,8 +104,8 @@ pub async fn run(
         let cost = cost(&spec.fleet, &[quiet, before, after], answers.sent);
         let passed = answers.failed == 0 && answers.rate >= f64::from(rate) * RATE_LEAST;
 
-        let has_no_page = options.paths.is_empty() && answers.status == Some(404);
-        let missing_page = has_no_page.then_some((&app.name, app_path[0].as_str()));
+        let has_no_page = options.requests.is_empty() && answers.status == Some(404);
+        let missing_page = has_no_page.then_some((&app.name, app_path));
         case.details = answers.describe(rate).into();
         if !passed {
             case.fail("requests have failed, or the rate was not reached");
@@ -111,18 +117,18 @@ pub async fn run(
     audited(&session, &LOAD, Box::pin(rehearsal)).await
 }
 
-/// Fails if a load balancer answers one of the paths itself. The drill counts any other failure.
+/// Fails if a load balancer answers one of the first paths itself. The drill counts other failures.
 async fn require_applications(
     host: &str,
-    paths: &[String],
+    requests: &[Request],
     addresses: &[Ipv4Addr],
 ) -> Result<(), CommandError> {
     let Some(&address) = addresses.first() else { return Ok(()) };
-    let ask = async |path: &String| {
+    let ask = async |Request { path, .. }: &Request| {
         let page = Page { host: Some(host.to_owned()), path, needs_route: true };
         page.ask(address).await.map_or(Ok(()), |answer| page.require_route(address, answer))
     };
-    try_join_all(paths.iter().map(ask)).await.map(drop)
+    try_join_all(requests.iter().take(ROUTES_CHECKED).map(ask)).await.map(drop)
 }
 
 /// Fails if the load balancers' own limits would refuse the load.
@@ -132,32 +138,33 @@ fn require_room(
     sites: usize,
 ) -> Result<(), CommandError> {
     let (spec, sites) = (session.spec(), u32::try_from(sites).unwrap_or(1));
-    let (per_second, connections) =
-        (options.rate / 60 / sites, options.connections.div_ceil(sites));
+    let connections = options.connections.div_ceil(sites);
+    let sources = u32::try_from(options.sources.len()).unwrap_or(u32::MAX).clamp(1, connections);
+    let (per_second, of_one) = (options.rate / 60 / sites / sources, connections.div_ceil(sources));
     let is_public = |node: &&Node| haproxy::entries(&spec.fleet, node).next().is_some();
     let smallest = spec.fleet.nodes.values().filter(is_public).min_by_key(|it| it.memory_bytes);
     let Some(node) = smallest else { return Ok(()) };
     let limits = haproxy::Limits::of(&spec.options.haproxy, node);
 
-    let no_limits = "`requests_max = 0` for the drill";
+    let no_limits = "send from more addresses with --from, or set `requests_max = 0`";
     let (what, setting) = match limits.per_address.map(|it| (it.rate, it.connections)) {
         Some((rate, _))
-            if rate.requests <= connections.max(per_second.saturating_mul(rate.period_s)) =>
+            if rate.requests <= of_one.max(per_second.saturating_mul(rate.period_s)) =>
         {
             (
                 format!("{} requests in {} seconds from one address", rate.requests, rate.period_s),
                 no_limits,
             )
         }
-        Some((_, share)) if connections > share => {
+        Some((_, share)) if of_one > share => {
             (format!("{share} connections from one address"), no_limits)
         }
         _ if connections > limits.connections => {
-            (format!("{} connections", limits.connections), "a higher `connections_max`")
+            (format!("{} connections", limits.connections), "set a higher `connections_max`")
         }
         _ => return Ok(()),
     };
 
     Err(CommandError::usage(format!("a load balancer allows only {what}"))
-        .hint(format!("set {setting} under [components.haproxy], and run `ennead up`")))
+        .hint(format!("{setting} under [components.haproxy] and run `ennead up`")))
 }

@@ -1,13 +1,18 @@
-//! Sends requests at a fixed rate with `h2load`, and reads its log.
+//! Sends requests at a fixed rate, and sums up their answers.
 
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::sync::Arc;
 use std::time::Duration;
 
-use ennead_host::{Command, Host as _, LocalHost};
-use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_host::clock::{Stopwatch, pause_for, timeout};
+use ennead_host::environment;
+use ennead_terminal::error::{CommandError, OrExit as _, chain};
 use ennead_terminal::exit_code::Exit;
-use futures::future::try_join_all;
+use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
 use serde::Serialize;
+use tokio::task::JoinSet;
+
+use super::requests::Request;
 
 /// New connections a second, at most. Each costs a TLS handshake, and real users do not arrive at
 /// once.
@@ -18,7 +23,13 @@ const GRACE_S: f64 = 30.0;
 /// What to send.
 pub(crate) struct Load<'a> {
     pub(crate) addresses: &'a [Ipv4Addr],
-    pub(crate) urls: Vec<String>,
+    /// This machine's addresses to send from; if empty, the system chooses.
+    pub(crate) sources: &'a [Ipv4Addr],
+    pub(crate) host: &'a str,
+    /// At least one.
+    pub(crate) requests: &'a [Request],
+    /// The headers of each user. Connections take them in turn.
+    pub(crate) users: &'a [HeaderMap],
     /// Requests a minute.
     pub(crate) rate: u32,
     pub(crate) connections: u32,
@@ -32,7 +43,11 @@ pub struct Answers {
     /// Requests without an answer, or with a status of 400 or more.
     pub failed: u32,
     /// The status of the first of them that had one.
-    pub status: Option<u32>,
+    pub status: Option<u16>,
+    /// Answers with a status of 300 to 399, as from a page that asks to sign in.
+    pub redirected: u32,
+    /// Why the first request without an answer got none.
+    pub error: Option<String>,
     /// Requests a minute, while all connections were open.
     pub rate: f64,
     pub p50_ms: f64,
@@ -43,14 +58,36 @@ pub struct Answers {
 impl Answers {
     /// Returns a line about the rate and the times, and one about failures.
     pub fn describe(&self, wanted: u32) -> [String; 2] {
-        let Self { sent, failed, status, rate, p50_ms, p99_ms, longest_ms } = self;
-        let status = status.map(|it| format!(", the first with status {it}")).unwrap_or_default();
+        let Self { sent, failed, status, redirected, error, rate, p50_ms, p99_ms, longest_ms } =
+            self;
+        let status = status.map(|it| format!(", the first with status {it}"));
+        let status = status.or(error.as_ref().map(|it| format!(": {it}"))).unwrap_or_default();
+        let others = Some(format!("; {redirected} were redirected")).filter(|_| *redirected > 0);
         let times = format!("p50 {p50_ms:.1} ms, p99 {p99_ms:.1} ms, longest {longest_ms:.1} ms");
         [
             format!("{rate:.0} of {wanted} requests a minute; {times}"),
-            format!("{failed} of {sent} requests failed{status}"),
+            format!("{failed} of {sent} requests failed{status}{}", others.unwrap_or_default()),
         ]
     }
+}
+
+/// A request that was sent. Times are in seconds, from the beginning of the load.
+struct Sample {
+    start_s: f64,
+    took_s: f64,
+    /// Its status, or why it has none.
+    result: Result<u16, String>,
+}
+
+/// One connection, which sends one request at a time.
+struct Connection {
+    client: reqwest::Client,
+    mix: Arc<[(reqwest::Url, Request)]>,
+    /// Where in the mix it begins.
+    first: usize,
+    start_s: f64,
+    interval_s: f64,
+    requests: u32,
 }
 
 impl Load<'_> {
@@ -58,80 +95,145 @@ impl Load<'_> {
     /// another, so that their requests do not arrive in bursts.
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "small counts")]
     pub(crate) async fn send(&self) -> Result<Answers, CommandError> {
-        let sites = self.addresses.len().min(self.connections as usize) as u32;
-        let each = self.connections.div_ceil(sites);
-        let all = f64::from(each * sites);
+        let all = f64::from(self.connections);
         let interval_s = all * 60.0 / f64::from(self.rate);
         let ramp_s = (all / ARRIVALS_MAX / interval_s).ceil() * interval_s;
-        let period_ms = (ramp_s * 1000.0 / f64::from(each)).floor().max(1.0);
         let requests = ((ramp_s + f64::from(self.seconds)) / interval_s).ceil() as u32 + 1;
-        let life_s = f64::from(requests) * interval_s + GRACE_S;
 
-        let run = async |address: &Ipv4Addr| {
-            // The requests must end with ennead, even if it is killed.
-            let script = r#"ulimit -n "$(ulimit -Hn)"
-                [ "$(uname)" != Linux ] || tied="setpriv --pdeathsig KILL"
-                exec $tied h2load --log-file /dev/fd/3 "$@" 3>&1 >&2"#;
-            let options = format!(
-                "--h1 --connect-to {address}:443 --clients {each} --requests {} --rps {} --rate 1 \
-                 --rate-period {period_ms}ms --connection-active-timeout {life_s:.0}s",
-                each.saturating_mul(requests),
-                1.0 / interval_s
-            );
-            let command = Command::new("sh").args(["-c", script, "sh"]).args(options.split(' '));
-            let deadline = Duration::from_secs_f64(ramp_s + life_s + GRACE_S);
-            let command = command.args(&self.urls).deadline(deadline);
+        let mut mix = Vec::new();
+        for request in self.requests {
+            let url = format!("https://{}{}", self.host, request.path);
+            mix.push((url.parse().or_exit(Exit::Usage)?, request.clone()));
+        }
+        let mix: Arc<[_]> = mix.into();
 
-            let output = LocalHost::new("this machine").run(&command).await;
-            let output = output.or_exit(Exit::DrillFailed)?;
-            if output.success() {
-                return Ok(output.stdout_text());
-            }
-            let message = format!("h2load did not run: {}", output.stderr_tail());
-            Err(CommandError::usage(message).hint("Debian has it in `nghttp2-client`"))
-        };
+        // Each connection is an open file.
+        environment::allow_most_open_files().or_exit(Exit::Internal)?;
+        let mut connections = Vec::new();
+        for index in 0..self.connections {
+            connections.push(Connection {
+                client: self.client(index as usize)?,
+                mix: Arc::clone(&mix),
+                first: index as usize * requests as usize,
+                start_s: ramp_s * f64::from(index) / all,
+                interval_s,
+                requests,
+            });
+        }
 
-        let logs = try_join_all(self.addresses.iter().take(sites as usize).map(run)).await?;
-        let sent = (each * sites).saturating_mul(requests);
-        Ok(read(&logs.concat(), sent, ramp_s, f64::from(self.seconds)))
+        // Dropping the set, as after Ctrl-C, ends all connections.
+        let clock = Stopwatch::start();
+        let sending: JoinSet<_> = connections.into_iter().map(|it| it.send(clock)).collect();
+        let samples = sending.join_all().await.into_iter().flatten().collect();
+        Ok(sum_up(samples, self.connections.saturating_mul(requests), ramp_s, self.seconds.into()))
+    }
+
+    fn client(&self, index: usize) -> Result<reqwest::Client, CommandError> {
+        let sites = self.addresses.len();
+        let address = SocketAddr::from((self.addresses[index % sites], 443));
+        // Each source sends to all sites, which count its requests separately.
+        let source = (index / sites).checked_rem(self.sources.len()).map(|it| self.sources[it]);
+
+        let mut headers = HeaderMap::new();
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
+        headers.extend(
+            index
+                .checked_rem(self.users.len())
+                .map(|it| self.users[it].clone())
+                .unwrap_or_default(),
+        );
+
+        // The drill does not test the certificate, and one from a staging CA is not trusted.
+        let client = reqwest::Client::builder()
+            .tls_danger_accept_invalid_certs(true)
+            .http1_only()
+            .no_proxy()
+            .redirect(reqwest::redirect::Policy::none())
+            .resolve(self.host, address)
+            .local_address(source.map(IpAddr::V4))
+            .default_headers(headers);
+        client.build().or_exit(Exit::Internal)
     }
 }
 
-/// Reads lines with a request's start in microseconds, its status and its duration in microseconds.
-fn read(log: &str, sent: u32, ramp_s: f64, seconds: f64) -> Answers {
-    let row = |line: &str| {
-        let mut fields = line.split('\t');
-        let start_s = fields.next()?.parse::<f64>().ok()? / 1e6;
-        Some((start_s, fields.next()?.parse::<u32>().ok()?, fields.next()?.parse::<f64>().ok()?))
-    };
-    let rows: Vec<_> = log.lines().filter_map(row).collect();
+impl Connection {
+    /// Returns the requests that have ended in time.
+    async fn send(self, clock: Stopwatch) -> Vec<Sample> {
+        let mut samples = Vec::new();
+        let all = async {
+            let mix = self.mix.iter().cycle().skip(self.first % self.mix.len());
+            for (turn, (url, request)) in (0..self.requests).zip(mix) {
+                let due = Duration::from_secs_f64(self.start_s + f64::from(turn) * self.interval_s);
+                if let Some(early) = due.checked_sub(clock.elapsed()) {
+                    pause_for(early).await;
+                }
+
+                let start_s = clock.elapsed().as_secs_f64();
+                let result = self.ask(url, request).await.map_err(|error| chain(&error));
+                let took_s = clock.elapsed().as_secs_f64() - start_s;
+                samples.push(Sample { start_s, took_s, result });
+            }
+        };
+
+        let life_s = self.start_s + f64::from(self.requests) * self.interval_s + GRACE_S;
+        timeout(Duration::from_secs_f64(life_s), Box::pin(all)).await;
+        samples
+    }
+
+    /// Sends a request, and reads its whole answer.
+    async fn ask(&self, url: &reqwest::Url, request: &Request) -> reqwest::Result<u16> {
+        let mut sent = self.client.request(request.method.clone(), url.clone());
+        if !request.body.is_empty() {
+            sent = sent.body(request.body.clone());
+        }
+
+        let mut response = sent.send().await?;
+        while response.chunk().await?.is_some() {}
+        Ok(response.status().as_u16())
+    }
+}
+
+/// Rates and percentiles are those of the `seconds` after all connections have started.
+fn sum_up(mut samples: Vec<Sample>, sent: u32, ramp_s: f64, seconds: f64) -> Answers {
+    samples.sort_by(|one, other| one.start_s.total_cmp(&other.start_s));
     let count = |count: usize| u32::try_from(count).unwrap_or(u32::MAX);
 
-    let full_s = rows.iter().map(|(start_s, ..)| *start_s).fold(f64::MAX, f64::min) + ramp_s;
-    let steady = rows.iter().filter(|(start_s, ..)| (full_s..full_s + seconds).contains(start_s));
-    let mut times: Vec<f64> = steady.map(|(.., took_us)| took_us / 1000.0).collect();
+    let is_steady = |it: &&Sample| (ramp_s..ramp_s + seconds).contains(&it.start_s);
+    let steady = samples.iter().filter(|it| it.result.is_ok()).filter(is_steady);
+    let mut times: Vec<f64> = steady.map(|it| it.took_s * 1000.0).collect();
     times.sort_by(f64::total_cmp);
     let percentile = |percent| times.get(times.len() * percent / 100).copied().unwrap_or_default();
 
-    let is_good = |status: &u32| (200..400).contains(status);
-    let statuses = || rows.iter().map(|(_, status, _)| *status);
+    let is_good = |status: &u16| (200..400).contains(status);
+    let statuses = || samples.iter().filter_map(|it| it.result.as_ref().ok().copied());
     Answers {
         sent,
         failed: sent.saturating_sub(count(statuses().filter(is_good).count())),
         status: statuses().find(|it| !is_good(it)),
+        redirected: count(statuses().filter(|it| (300..400).contains(it)).count()),
+        error: samples.iter().find_map(|it| it.result.clone().err()),
         rate: f64::from(count(times.len())) * 60.0 / seconds,
         p50_ms: percentile(50),
         p99_ms: percentile(99),
-        longest_ms: rows.iter().map(|(.., took_us)| took_us / 1000.0).fold(0.0, f64::max),
+        longest_ms: samples.iter().map(|it| it.took_s * 1000.0).fold(0.0, f64::max),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
     #[test]
-    fn requests_that_the_log_lacks_have_failed() {
-        let log = "1000000\t200\t9000\n2000000\t200\t2000\n2500000\t503\t4000\n2600000\t-1\t1\n";
-        let answers = super::read(log, 6, 1.0, 1.0);
+    fn requests_that_never_ended_have_failed() {
+        let sample = |start_s, took_s, result| Sample { start_s, took_s, result };
+        let samples = vec![
+            sample(0.0, 0.009, Ok(200)),
+            sample(1.0, 0.002, Ok(200)),
+            sample(1.5, 0.004, Ok(503)),
+            sample(1.6, 0.001, Err("refused".to_owned())),
+        ];
+
+        let answers = sum_up(samples, 6, 1.0, 1.0);
         assert_eq!((answers.failed, answers.status), (4, Some(503)));
         assert_eq!(format!("{} {}", answers.rate, answers.p99_ms), "120 4");
     }

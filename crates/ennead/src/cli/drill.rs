@@ -194,6 +194,16 @@ fn soak_duration(text: &str) -> Result<Duration, &'static str> {
 pub(crate) struct LoadArgs {
     /// Paths that each connection requests in turn; default: the application's own
     pub(crate) paths: Vec<String>,
+    /// File with a mix of requests, one on each line: `GET /path`, or `POST /path BODY`
+    #[arg(long, value_name = "FILE", conflicts_with = "paths")]
+    pub(crate) requests: Option<Utf8PathBuf>,
+    /// File with headers to send, such as cookies, and an empty line between users; default: the
+    /// text of `ENNEAD_LOAD_HEADERS`
+    #[arg(long, value_name = "FILE")]
+    pub(crate) headers: Option<Utf8PathBuf>,
+    /// Addresses of this machine to send from, separated by commas
+    #[arg(long, value_name = "ADDRESSES", value_delimiter = ',')]
+    pub(crate) from: Vec<std::net::Ipv4Addr>,
     /// Application that receives the requests; default: the first with a route
     #[arg(long, value_parser = AppName::from_str)]
     pub(crate) app: Option<AppName>,

@@ -1,22 +1,57 @@
 //! Runs `ennead drill load`, and shows its result.
 
+use std::net::UdpSocket;
+
+use camino::Utf8Path;
 use ennead_drill::LOAD;
 use ennead_drill::drills::load::{self, Options, Outcome};
 use ennead_drill::traffic::cost::Cost;
 use ennead_drill::traffic::load::Answers;
+use ennead_drill::traffic::requests::{Request, parse_requests, parse_users};
+use ennead_host::{environment, files};
 use ennead_platform::Global;
 use serde_json::json;
 
 use crate::cli::drill::LoadArgs;
-use crate::error::CommandError;
+use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;
 
+/// The variable with the headers, if no file has them.
+const HEADERS_VARIABLE: &str = "ENNEAD_LOAD_HEADERS";
+
 pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, CommandError> {
+    let requests = if let Some(path) = &args.requests {
+        read(path, parse_requests)?
+    } else {
+        let requests = args.paths.iter().map(|path| Request::get(path));
+        requests.collect::<Result<_, _>>().map_err(CommandError::usage)?
+    };
+    let users = match (&args.headers, environment::read(HEADERS_VARIABLE)) {
+        (Some(path), _) => read(path, parse_users)?,
+        (None, Some(text)) => parse_users(&text).map_err(|why| wrong(HEADERS_VARIABLE, &why))?,
+        (None, None) => Vec::new(),
+    };
+    for address in &args.from {
+        if UdpSocket::bind((*address, 0)).is_err() {
+            return Err(wrong("--from", &format!("{address} is not an address of this machine")));
+        }
+    }
+
     let LoadArgs { rate, connections, seconds, .. } = *args;
-    let options =
-        Options { app: args.app.as_ref(), paths: &args.paths, rate, connections, seconds };
+    let (app, requests, users, sources) = (args.app.as_ref(), &requests, &users, &args.from);
+    let options = Options { app, requests, users, sources, rate, connections, seconds };
     load::run(global, &options, |outcome| print(outcome, args)).await
+}
+
+fn read<T>(path: &Utf8Path, parse: fn(&str) -> Result<T, String>) -> Result<T, CommandError> {
+    let text = files::read_text(path).or_exit(Exit::Usage)?;
+    let text = text.ok_or_else(|| wrong(path.as_str(), "there is no such file"))?;
+    parse(&text).map_err(|why| wrong(path.as_str(), &why))
+}
+
+fn wrong(source: &str, why: &str) -> CommandError {
+    CommandError::usage(format!("{source}: {why}")).hint("see `ennead drill load --help`")
 }
 
 fn print(outcome: &Outcome<'_>, args: &LoadArgs) {
