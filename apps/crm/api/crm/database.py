@@ -19,7 +19,8 @@ CONNECTIONS_MAX = 20
 LOST = ("08", "57P0", "25006")
 
 Record = dict[str, Any]
-pool: asyncpg.Pool
+# Set by `connected`.
+pool: asyncpg.Pool | None = None
 
 
 async def _read_json(connection: asyncpg.Connection) -> None:

@@ -5,6 +5,7 @@ use std::process::{Child, Command, Stdio};
 
 use crate::support::{Answer, Place, preset, require_a_machine_for_servers};
 
+const POSTGREST: &str = "postgrest/postgrest:v14.18";
 const STAND_IN: &str = "localhost/ennead-stand-in-only-a-base:1";
 const APP: &str = "[apps.based]\nsource = \"app\"\n";
 
@@ -120,4 +121,19 @@ fn a_real_cloud_gets_originals_with_their_updates_and_a_rate_limit_stops_nothing
         format!("image = \"docker.io/library/only-a-base@{}\"", digest.succeeds().out.trim());
     hub.place.edit_spec("source = \"app\"", &image);
     assert_eq!(hub.build(CLOUD).0, 0, "an image with a digest is pulled only if it is missing");
+
+    // The test must not replace the real image, if this machine has it.
+    let is_missing = hub.shell(&format!("buildah images docker.io/{POSTGREST}")).code != 0;
+    std::fs::remove_file(hub.place.path().join("limited")).unwrap();
+    hub.commit(
+        "rest",
+        "--author=publisher",
+        &format!("docker://127.0.0.1:{}/{POSTGREST}", hub.port),
+    );
+    hub.place.edit_spec(&image, &format!("image = \"docker.io/{POSTGREST}\""));
+    let requests = [hub.build(CLOUD).0, hub.build(CLOUD).0];
+    if is_missing {
+        hub.shell(&format!("buildah rmi docker.io/{POSTGREST}")).succeeds();
+    }
+    assert_eq!((requests[0] > 0, requests[1]), (is_missing, 0), "so is one of Supabase");
 }

@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 
 use super::checks::Checks;
 use super::core::{VISITS, deploy, sql};
-use super::lab::{Platform, TestLab, wait_until};
+use super::lab::{Platform, TestLab, in_repository, wait_until};
 use super::nine::alerts::{WEBHOOK, install_receiver};
 use super::recover::wait_for_a_backup;
 use super::update::PUBLISH;
 use super::visitor::{Visitor, write_within};
 use crate::support::{Answer, Exit, command_output};
 
-const GUIDE: &str = include_str!("../../../../docs/guide/maintenance.md");
+const GUIDE: &str = "docs/guide/maintenance.md";
 const MONITOR: &str = "crm-app-ash-1";
 /// The node that is updated first.
 const FIRST: &str = "crm-app-hil-1";
@@ -77,9 +77,10 @@ fn buy_a_server(lab: &TestLab) {
 }
 
 /// Returns the guide's block of code that contains this text.
-fn block(text: &str) -> &'static str {
-    let mut blocks = GUIDE.split("```").skip(1).step_by(2);
-    blocks.find(|block| block.contains(text)).unwrap().split_once('\n').unwrap().1
+fn block(text: &str) -> String {
+    let guide = std::fs::read_to_string(in_repository(GUIDE)).unwrap();
+    let mut blocks = guide.split("```").skip(1).step_by(2);
+    blocks.find(|block| block.contains(text)).unwrap().split_once('\n').unwrap().1.to_owned()
 }
 
 fn set_up(lab: &TestLab) {
@@ -98,7 +99,7 @@ fn set_up(lab: &TestLab) {
 
     let service = block("[Service]").replace("--unattended", "--unattended --watch-seconds 10");
     lab.place.put("ennead-update.service", &service);
-    lab.place.put("ennead-update.timer", block("[Timer]"));
+    lab.place.put("ennead-update.timer", &block("[Timer]"));
     copy(lab, &["ennead-update.service", "ennead-update.timer"], "/etc/systemd/system");
     on_timer(lab, &format!("set -e\n{}", block("systemctl enable"))).succeeds();
     on_timer(lab, "systemctl list-timers ennead-update.timer").succeeds().prints("Tue ");
