@@ -90,7 +90,7 @@ pub async fn update_nodes(session: &Session, lock: ChangeLock) -> Result<Exit, C
     Ok(Exit::Done)
 }
 
-/// Executes the plan of an update. After each node, `watch` decides whether the next one may follow.
+/// Executes the plan of an update. After each node, `watch` decides whether to go on.
 pub async fn update_unattended(
     session: &Session,
     mut lock: ChangeLock,

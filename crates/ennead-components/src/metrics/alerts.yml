@@ -120,9 +120,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "the {{ $labels.operation }} of {{ $labels.instance }} has stopped, and the node is still out of use"
-          runbook: >-
-            repair what `ennead status` shows, and run {{ if eq $labels.operation "update" }}`ennead node update`{{ else }}the
-            command that stopped (`ennead up` or `ennead node replace`){{ end }} again
+          runbook: "repair what `ennead status` shows, and run {{ if eq $labels.operation `update` }}`ennead node update`{{ else }}the command that stopped (`ennead up` or `ennead node replace`){{ end }} again"
       - alert: UnattendedUpdateStopped
         # No keep_firing_for: only a person ends it.
         # A node that was away has a shorter copy of the audit log.

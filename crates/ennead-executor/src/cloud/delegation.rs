@@ -161,7 +161,7 @@ mod tests {
 
         let moved = check_domain("firm.com", &[("@", "MX"), ("www", "CNAME")]).await;
         for free in [moved, check_domain("spare.com", &[]).await] {
-            assert!(free.message.contains("none of the usual records"), "{free}");
+            assert!(free.message.contains("we found no record"), "{free}");
             assert!(free.hint.contains("ns.cloud.net"));
         }
 

@@ -256,9 +256,12 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
         let task = tokio::spawn(async move {
+            // Closing a connection with unread data would reset it, perhaps before it is read.
+            let mut open = Vec::new();
             loop {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 stream.write_all(b"HTTP/1.0 400 Bad Request\r\n\r\n").await.unwrap();
+                open.push(stream);
             }
         });
         assert_eq!(probe(&prober(1, port, &[])).await, Reach::Reached);

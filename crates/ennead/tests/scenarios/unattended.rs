@@ -213,6 +213,7 @@ fn do_harm(lab: &TestLab) {
         lab.on_ok(&node, ": > /etc/apt/sources.list");
     }
     lab.run("node update").succeeds();
-    wait_until_all_is_well(lab);
-    assert!(fire(lab).contains("Every node is up to date."));
+    wait_until("the alert ends", || arrived(lab, "UnattendedUpdateStopped", "resolved") == 1);
+    // Other alerts outlast the fault by ten minutes, and may still hold the next run back.
+    assert!(!fire(lab).contains("the unattended update of"));
 }

@@ -7,7 +7,7 @@ use crate::support::Exit;
 /// Installs a small package, and offers a newer version that requires a reboot, from a repository
 /// on the node's own disk.
 pub(super) const PUBLISH: &str = r#"set -e
-mkdir -p /srv/apt/package/DEBIAN; cd /srv/apt; rm -f /etc/apt/sources.list.d/*
+rm -rf /srv/apt; mkdir -p /srv/apt/package/DEBIAN; cd /srv/apt; rm -f /etc/apt/sources.list.d/*
 build() {
     printf 'Package: small\nVersion: %s\nArchitecture: all\nMaintainer: a <a@b.c>\nDescription: x\n' "$1" > package/DEBIAN/control
     dpkg-deb --build package "small_$1.deb"
