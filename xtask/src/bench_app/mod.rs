@@ -127,6 +127,10 @@ fn add_sources() -> anyhow::Result<String> {
     let sources: Vec<String> = SOURCES.map(|last| format!("{network}.{last}")).collect();
     for source in &sources {
         output(Command::new("ip").args(["address", "add", &format!("{source}/32"), "dev", link]))?;
+        // The lab's internet knows only the first address of this machine.
+        let internet = format!("en{}-internet", link.trim_start_matches("lab-"));
+        let route = ["-n", &internet, "route", "add", source, "via", own.trim()];
+        output(Command::new("ip").args(route))?;
     }
     Ok(sources.join(","))
 }
