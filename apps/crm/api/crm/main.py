@@ -28,21 +28,29 @@ class LeaveConnections:
         """Adds `Connection: close` while the server is stopping."""
 
         async def say_close(message: Message) -> None:
-            if message["type"] == "http.response.start" and app.state.stopping:
+            if message["type"] == "http.response.start":
                 MutableHeaders(scope=message)["Connection"] = "close"
             await send(message)
 
-        await self.app(scope, receive, say_close)
+        await self.app(scope, receive, say_close if app.state.stopping else send)
 
 
-app = FastAPI(title="CRM", lifespan=lifespan, docs_url="/api/docs", openapi_url="/api/openapi.json")
+app = FastAPI(
+    title="CRM",
+    lifespan=lifespan,
+    docs_url="/api/docs",
+    openapi_url="/api/openapi.json",
+    # Otherwise, each request looks for OpenTelemetry. Prometheus gets our metrics.
+    telemetry={"tracing": False, "metrics": False, "logs": False},
+)
 app.state.stopping = False
 app.state.met_database = False
 app.add_middleware(metrics.CountRequests)
 app.add_middleware(LeaveConnections)
 for failure in (asyncpg.InterfaceError, asyncpg.PostgresError, OSError):
     app.add_exception_handler(failure, unavailable)
-for module in (auth, accounts, contacts, deals, search, metrics):
+# FastAPI tries routes in this order, so the busiest come first.
+for module in (accounts, search, deals, contacts, auth, metrics):
     app.include_router(module.router)
 
 
