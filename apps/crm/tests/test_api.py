@@ -22,9 +22,19 @@ def test_only_users_get_in(crm: Crm) -> None:
 def test_passwords_cannot_be_guessed_for_long(crm: Crm) -> None:
     """All replicas count together, in the cache."""
     guess = {"email": "eve@example.com", "password": "1234"}
-    with httpx.Client(base_url=crm.url, timeout=30) as eve:
-        # At most twice the limit: a new count may begin meanwhile.
-        assert any(eve.post("/api/session", json=guess).status_code == 429 for _ in range(21))
+    with httpx.Client(base_url=crm.url, timeout=30) as eve, ThreadPoolExecutor(30) as at_once:
+        statuses = list(at_once.map(lambda _: eve.post("/api/session", json=guess).status_code, range(30)))
+    # Up to twice the limit, because a new count may begin meanwhile.
+    assert set(statuses) == {401, 429} and statuses.count(401) <= 22
+
+
+def test_odd_characters_are_no_server_errors(client: httpx.Client) -> None:
+    """Otherwise, anyone could raise an alert."""
+    for email, password in [(r"a\u0000", "x"), (r"\ud800", "x"), ("a", r"\ud800")]:
+        body = f'{{"email": "{email}", "password": "{password}"}}'
+        answer = client.post("/api/session", content=body, headers={"Content-Type": "application/json"})
+        assert answer.status_code in (401, 422), body
+    assert client.get("/api/search?q=a%00").status_code == 422
 
 
 def test_a_new_password_ends_all_sessions(crm: Crm) -> None:

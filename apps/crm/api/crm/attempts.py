@@ -32,7 +32,7 @@ async def count(email: str) -> None:
 
 def _key(email: str) -> str:
     window = int(time.time()) // WINDOW_SECONDS
-    return f"crm:attempts:{hashlib.sha256(email.encode()).hexdigest()}:{window}"
+    return f"crm:attempts:{hashlib.sha256(email.encode(errors='replace')).hexdigest()}:{window}"
 
 
 async def _ask(*command: str | int) -> bytes | int | None:

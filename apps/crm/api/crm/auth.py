@@ -20,6 +20,7 @@ from crm.settings import required
 COOKIE = "session"
 SESSION_SECONDS = 12 * 3600
 USER = "SELECT id, name, email, password_hash, seen_at FROM users"
+TOO_MANY = "Too many wrong passwords. Try again in 15 minutes."
 
 hasher = PasswordHasher()
 # Compared with when the email is unknown, so that the answer takes as long as for a wrong password.
@@ -73,13 +74,18 @@ async def sign_in(credentials: Credentials, request: Request, response: Response
     """Checks the password and sets the cookie."""
     email = credentials.email.strip().lower()
     if await attempts.exhausted(email):
-        raise HTTPException(429, "Too many wrong passwords. Try again in 15 minutes.")
+        raise HTTPException(429, TOO_MANY)
     user = await database.first_read(f"{USER} WHERE email = $1", email)
+    password = credentials.password.encode(errors="replace")
     try:
         async with turn:
-            await run_in_threadpool(hasher.verify, user["password_hash"] if user else NOBODY, credentials.password)
+            await run_in_threadpool(hasher.verify, user["password_hash"] if user else NOBODY, password)
     except VerifyMismatchError:
         user = None
+
+    # Guesses that arrive together have all passed the first test.
+    if await attempts.exhausted(email):
+        raise HTTPException(429, TOO_MANY)
     if user is None:
         await attempts.count(email)
         raise HTTPException(401, "Wrong email or password.")

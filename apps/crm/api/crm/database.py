@@ -17,6 +17,8 @@ CONNECTIONS_MAX = 20
 # SQLSTATE classes and codes that say "this server, not this query": connection lost, server stopping, a former primary
 # that became read-only.
 LOST = ("08", "57P0", "25006")
+# Those that blame a value: one that the type cannot hold, such as a zero byte in a text, or one too long for an index.
+BAD_VALUE = ("22", "54")
 
 Record = dict[str, Any]
 # Set by `connected`.
@@ -89,8 +91,11 @@ async def ping() -> None:
         raise ConnectionError("the database is read-only")
 
 
-async def unavailable(_: Request, error: Exception) -> Response:
-    """Answers a request whose transaction went to a server that has just died."""
+async def failed(_: Request, error: Exception) -> Response:
+    """Answers a request with a value that the database refuses, or whose server has just died."""
+    # Strangers must not be able to cause server errors, because those raise alerts.
+    if (getattr(error, "sqlstate", None) or "").startswith(BAD_VALUE):
+        return JSONResponse({"detail": "A value is too long, or has characters that cannot be stored."}, 422)
     if not is_lost(error):
         raise error
     detail = "The database is not available. Try again in a few seconds."

@@ -8,7 +8,7 @@ from starlette.datastructures import MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from crm import accounts, auth, contacts, deals, metrics, search
-from crm.database import connected, ping, unavailable
+from crm.database import connected, failed, ping
 
 
 @asynccontextmanager
@@ -48,7 +48,7 @@ app.state.met_database = False
 app.add_middleware(metrics.CountRequests)
 app.add_middleware(LeaveConnections)
 for failure in (asyncpg.InterfaceError, asyncpg.PostgresError, OSError):
-    app.add_exception_handler(failure, unavailable)
+    app.add_exception_handler(failure, failed)
 # FastAPI tries routes in this order, so the busiest come first.
 for module in (accounts, search, deals, contacts, auth, metrics):
     app.include_router(module.router)
