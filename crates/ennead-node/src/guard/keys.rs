@@ -3,6 +3,8 @@
 use ennead_guard::IntentId;
 use ennead_model::NodeName;
 
+use super::switchover::Reason;
+
 /// The names of all keys of one scope.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct KeyNames {
@@ -27,8 +29,12 @@ impl KeyNames {
     }
 
     /// The primary that was asked to hand over, with the revisions of its keys. It has a lease.
-    pub(crate) fn switched(&self) -> String {
-        format!("{}switched", self.guard)
+    /// Applications can fill a disk, so that must not use up the move for a bad network.
+    pub(super) fn switched(&self, reason: Reason) -> String {
+        match reason {
+            Reason::BadNetwork => format!("{}switched", self.guard),
+            Reason::FullDisk => format!("{}switched-for-disk", self.guard),
+        }
     }
 
     /// Patroni's sync key.

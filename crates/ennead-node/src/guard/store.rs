@@ -10,6 +10,7 @@ use ennead_model::NodeName;
 use super::cluster::{self, Elected, Reading};
 use super::keys::KeyNames;
 use super::reaction::{PendingReaction, REACTION_S};
+use super::switchover::Reason;
 use crate::etcd::{Compare, Etcd, EtcdError, Keys, Kv, Part, Txn, TxnAnswer};
 
 /// The guards' access to etcd.
@@ -244,7 +245,11 @@ impl Store {
 
     /// Resets the count of fences in the last ten minutes, and the limit of one switchover.
     pub(crate) async fn reset_fence_count(&self) -> Result<(), EtcdError> {
-        let keys = [Keys::Prefix(self.keys.fences()), Keys::One(self.keys.switched())];
+        let keys = [
+            Keys::Prefix(self.keys.fences()),
+            Keys::One(self.keys.switched(Reason::BadNetwork)),
+            Keys::One(self.keys.switched(Reason::FullDisk)),
+        ];
         self.etcd
             .txn(&Txn { then: keys.map(Part::Delete).into(), ..Txn::default() })
             .await

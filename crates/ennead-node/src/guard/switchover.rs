@@ -30,6 +30,13 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// have said so by then.
 const FULL_LOOKS: u32 = 7;
 
+/// Why a primary is asked to hand over.
+#[derive(Clone, Copy)]
+pub(super) enum Reason {
+    BadNetwork,
+    FullDisk,
+}
+
 /// Watches the primary's network and disk. Never returns.
 pub(super) async fn watch(tasks: Arc<Tasks>) {
     tokio::join!(watch_network(&tasks), watch_disk(&tasks));
@@ -56,20 +63,23 @@ async fn watch_disk(tasks: &Tasks) {
         let can_move = ready > seen.sync.quorum as usize && seen.sync.standbys.is_subset(&plenty);
         let may_move = can_move && !seen.paused && !seen.maintenance;
         if full.contains(&primary) && may_move && !has_moved(&tasks.store, &primary).await {
-            ask(tasks, &primary, "its disk is full").await;
+            ask(tasks, &primary, Reason::FullDisk).await;
         }
     }
 }
 
-/// Returns whether another primary was asked to hand over in the last ten minutes. A request would
-/// start those again, and a disk stays full.
+/// Returns whether another primary was asked to hand over in the last ten minutes, for whichever
+/// reason. A request would start those again, and a disk stays full.
 async fn has_moved(store: &Store, primary: &NodeName) -> bool {
-    let read = Txn::reading(vec![Part::Range(Keys::One(store.keys.switched()))]);
+    let keys = [Reason::BadNetwork, Reason::FullDisk].map(|reason| store.keys.switched(reason));
+    let read = Txn::reading(keys.map(|key| Part::Range(Keys::One(key))).into());
     let Ok(answer) = store.etcd.txn(&read).await else { return true };
-    asked_earlier(answer.one(0).ok().flatten()).is_some_and(|(asked, _)| asked != *primary)
+
+    let earlier = [0, 1].map(|part| asked_earlier(answer.one(part).ok().flatten()));
+    earlier.into_iter().flatten().any(|(asked, _)| asked != *primary)
 }
 
-/// Reads the key `switched`: the primary that was asked, and the leader keys that it had then.
+/// Reads a key `switched`: the primary that was asked, and the leader keys that it had then.
 fn asked_earlier(switched: Option<&Kv>) -> Option<(NodeName, BTreeSet<u64>)> {
     serde_json::from_str(&switched?.value()?).ok()
 }
@@ -100,26 +110,37 @@ async fn watch_network(tasks: &Tasks) {
         }
 
         let ready = seen.sync.standbys.intersection(&seen.streaming).count();
-        if ready <= seen.sync.quorum as usize || seen.sync.standbys.is_subset(&bad) {
+        // The primary may just have left a full disk, and must not go back to it.
+        let unfit = &bad | &tasks.heartbeats().with_room(tasks.now_ms(), Room::Full);
+        if ready <= seen.sync.quorum as usize || seen.sync.standbys.is_subset(&unfit) {
             continue;
         }
 
-        ask(tasks, &primary, "its network is bad").await;
+        ask(tasks, &primary, Reason::BadNetwork).await;
     }
 }
 
-async fn ask(tasks: &Tasks, primary: &NodeName, why: &str) {
-    match request(&tasks.store, primary).await {
+async fn ask(tasks: &Tasks, primary: &NodeName, reason: Reason) {
+    let why = match reason {
+        Reason::BadNetwork => "its network is bad",
+        Reason::FullDisk => "its disk is full",
+    };
+    match request(&tasks.store, primary, reason).await {
         Ok(true) => tracing::info!(%primary, "{why}: requested a switchover"),
         Ok(false) => {}
         Err(error) => tracing::warn!(%primary, %error, "could not request a switchover"),
     }
 }
 
-/// Asks the primary to hand over, unless one has done so recently. Returns whether it asked.
-pub(super) async fn request(store: &Store, primary: &NodeName) -> Result<bool, EtcdError> {
+/// Asks the primary to hand over, unless one has recently done so for this reason. Returns whether
+/// it asked.
+pub(super) async fn request(
+    store: &Store,
+    primary: &NodeName,
+    reason: Reason,
+) -> Result<bool, EtcdError> {
     let (etcd, keys) = (&store.etcd, &store.keys);
-    let read = [keys.patroni_leader(), keys.switched(), keys.failover()]
+    let read = [keys.patroni_leader(), keys.switched(reason), keys.failover()]
         .map(|key| Part::Range(Keys::One(key)));
     let answer = etcd.txn(&Txn::reading(read.into())).await?;
     let (Ok(Some(leader)), Ok(switched)) = (answer.one(0), answer.one(1)) else { return Ok(false) };
@@ -139,7 +160,7 @@ pub(super) async fn request(store: &Store, primary: &NodeName) -> Result<bool, E
     let value = serde_json::json!([asked, tries]).to_string();
 
     let (lease, _) = etcd.grant(FENCES_WINDOW_MS / 1_000).await?;
-    let mut then = vec![Part::Put { key: keys.switched(), value, lease: Some(lease.0) }];
+    let mut then = vec![Part::Put { key: keys.switched(reason), value, lease: Some(lease.0) }];
     if may_ask {
         // No candidate: Patroni would promote it even if it lacked commits.
         let value = serde_json::json!({ "leader": primary }).to_string();

@@ -115,3 +115,17 @@ async fn a_primary_with_a_full_disk_hands_over_only_if_the_replicas_have_room() 
         platform.expect(is_on, "no server is switched off");
     }
 }
+
+/// An application can fill the primary's disk with temporary files.
+#[tokio::test(start_paused = true)]
+async fn a_full_disk_does_not_use_up_the_move_for_a_bad_network() {
+    let mut platform = Simulation::of_preset("default").await;
+    for fault in [Fault::FullDisk, Fault::SmallMtu] {
+        let primary = platform.state().primary().unwrap();
+        platform.cause(primary, fault);
+        platform.run_for(seconds(45)).await;
+
+        let has_moved = platform.state().primary().is_some_and(|it| it != primary);
+        platform.expect(has_moved, &format!("the primary moves after {fault:?}"));
+    }
+}
