@@ -75,20 +75,25 @@ fn record_of(builder: Builder, image: &str) -> Utf8PathBuf {
     environment::cache_directory().join("base-images").join(name)
 }
 
+/// Leaves alone what was built on this machine: a stranger may own its name at a registry.
 async fn pull_again(builder: Builder, image: &str) -> Result<(), CommandError> {
-    let is_here = match builder {
-        Builder::Buildah => buildah::local(image).await.is_some(),
-        Builder::Docker => docker::inspect(image).await.is_ok(),
-    };
-    if !is_here {
-        return Ok(());
-    }
-
     let doing = format!("looking for updates of the base image {image}");
-    say_with_time(&doing);
     match builder {
-        Builder::Buildah => tell_while(&doing, buildah::download(image)).await.map(drop),
-        Builder::Docker => tell_while(&doing, docker::download(image)).await,
+        Builder::Buildah => {
+            let here = buildah::local(image).await;
+            if here.is_none() || here == buildah::local(&format!("localhost/{image}")).await {
+                return Ok(());
+            }
+            say_with_time(&doing);
+            tell_while(&doing, buildah::download(image)).await.map(drop)
+        }
+        Builder::Docker => {
+            let Some(pinned) = docker::pinned_name(image).await else { return Ok(()) };
+            say_with_time(&doing);
+            // Only the real publisher has the image that this machine has.
+            tell_while(&doing, docker::download(&pinned)).await?;
+            tell_while(&doing, docker::download(image)).await
+        }
     }
 }
 

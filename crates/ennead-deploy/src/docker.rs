@@ -24,6 +24,8 @@ struct Inspected {
     architecture: String,
     #[serde(default)]
     config: serde_json::Value,
+    /// `NAME@DIGEST` for each repository. With containerd's image store, also for local builds.
+    repo_digests: Option<Vec<String>>,
 }
 
 /// The entry in `manifest.json` of `docker save`. Its paths are relative to the archive.
@@ -131,10 +133,25 @@ pub(super) async fn download(image: &str) -> Result<(), CommandError> {
 }
 
 pub(super) async fn inspect(image: &str) -> Result<Facts, CommandError> {
-    let output = run_ok(&docker(["image", "inspect", "--", image])).await?;
-    let [Inspected { id, os, architecture, config }] =
-        serde_json::from_slice(&output.stdout).or_exit(Exit::ApplyFailed)?;
+    let Inspected { id, os, architecture, config, .. } = inspected(image).await?;
     Ok(Facts { id, platform: format!("{os}/{architecture}"), config })
+}
+
+/// Returns `NAME@DIGEST` of this machine's image, unless it is missing, or Docker knows that it
+/// has never been in the repository that its name points to.
+pub(super) async fn pinned_name(image: &str) -> Option<String> {
+    let name = image.trim_start_matches("docker.io/").trim_start_matches("library/");
+    // A colon before a slash belongs to the registry's port.
+    let name = name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(name, |it| it.0);
+
+    let pinned = inspected(image).await.ok()?.repo_digests?;
+    pinned.into_iter().find(|it| it.starts_with(&format!("{name}@")))
+}
+
+async fn inspected(image: &str) -> Result<Inspected, CommandError> {
+    let output = run_ok(&docker(["image", "inspect", "--", image])).await?;
+    let [inspected] = serde_json::from_slice(&output.stdout).or_exit(Exit::ApplyFailed)?;
+    Ok(inspected)
 }
 
 /// Writes an image's blobs to an OCI layout, and returns its manifest. A layer is not written if

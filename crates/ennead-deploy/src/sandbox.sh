@@ -52,6 +52,8 @@ find_bases() {
         shift
     done
     options+=("${@:2}")
+    # The builder would try again, but without this machine's mirrors.
+    [ ! -e "$work/not-pulled" ] || options+=(--pull=never)
 }
 
 # Copies the base images that the builder lacks. Their layers need not come back, unless they must be searched.

@@ -44,6 +44,7 @@ pub(super) fn checks() -> Checks {
             let laptop = Laptop::new(lab);
             expect_the_right_binary(&laptop, lab);
             expect_deploys(&laptop, lab);
+            expect_own_base_image(&laptop);
             expect_refused_images(&laptop);
             expect_no_keys(&laptop);
         },
@@ -89,6 +90,16 @@ fn expect_deploys(laptop: &Laptop, lab: &TestLab) {
     deploy.env("ENNEAD_DEPLOY_KEY", key.trim()).env("ENNEAD_BUILD_SECRET_TOKEN", lab.place.lab());
     Answer::from(deploy.output().unwrap()).succeeds();
     wait_until("the second version answers", || page() == "second");
+}
+
+/// A stranger may own its name at Docker Hub.
+fn expect_own_base_image(laptop: &Laptop) {
+    let mut build = laptop.docker(&["build", "--tag=acme/base"]);
+    assert!(build.arg(laptop.path("page")).output().unwrap().status.success());
+    laptop.put("page/Dockerfile", "FROM acme/base\n");
+
+    let said = laptop.ennead(&["deploy", "--build-only", "page"]).succeeds().err;
+    assert!(!said.contains("looking for updates"), "{said}");
 }
 
 fn expect_refused_images(laptop: &Laptop) {
