@@ -7,7 +7,7 @@ use ennead_components::{postgres, valkey};
 use ennead_model::{Inventory, Node, Role, components};
 use ennead_platform::leaders::roles;
 use ennead_platform::progress::tell_while;
-use ennead_platform::session::{Session, nothing_yet};
+use ennead_platform::session::{Session, cancelled_by_ctrl_c, nothing_yet};
 use ennead_platform::status::status_of;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
@@ -48,8 +48,22 @@ pub(crate) fn stopped() -> CommandError {
 /// Returns a token that Ctrl-C, a closed terminal and `kill` cancel. The process says `first`, and
 /// keeps running after these signals, so that it can undo what it has done.
 pub fn cancelled_by_any_signal(first: &'static str) -> Result<CancellationToken, CommandError> {
-    let token = CancellationToken::new();
-    for kind in [SignalKind::interrupt(), SignalKind::hangup(), SignalKind::terminate()] {
+    let kinds = [SignalKind::interrupt(), SignalKind::hangup(), SignalKind::terminate()];
+    cancel_on(&kinds, CancellationToken::new(), first)
+}
+
+/// Like [`cancelled_by_any_signal`], for a drill that cuts power. A second Ctrl-C ends the process.
+pub fn cancelled_during_power_cuts() -> Result<CancellationToken, CommandError> {
+    let kinds = [SignalKind::hangup(), SignalKind::terminate()];
+    cancel_on(&kinds, cancelled_by_ctrl_c()?, "all servers are switched on first")
+}
+
+fn cancel_on(
+    kinds: &[SignalKind],
+    token: CancellationToken,
+    first: &'static str,
+) -> Result<CancellationToken, CommandError> {
+    for &kind in kinds {
         let (mut signals, token) = (signal(kind).or_exit(Exit::Internal)?, token.clone());
         tokio::spawn(async move {
             while signals.recv().await.is_some() {

@@ -47,7 +47,7 @@ pub use catalogue::{
 pub use checker::{Measured, check_history};
 pub use error::DrillError;
 pub use fault::{Fault, LabFault, Process, Target};
-pub use frame::{cancelled_by_any_signal, healthy};
+pub use frame::{cancelled_by_any_signal, cancelled_during_power_cuts, healthy};
 pub use history::History;
 pub use mark::{Mark, MarkKind};
 pub use platform::{Pipe, Platform, PlatformError};

@@ -85,7 +85,7 @@ impl Rehearsal<'_> {
     }
 
     /// Returns a time that covers the rest of the run until the repair. A fault ends after it, even
-    /// if ennead has died.
+    /// if ennead has died, except for a power cut.
     pub(super) fn lasts_at_most(&self) -> Duration {
         let timing = self.options.timing;
         let visitors = self.options.visitors.as_ref().map(|(_, patience)| *patience);

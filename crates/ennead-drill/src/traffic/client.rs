@@ -8,14 +8,14 @@ use std::time::Duration;
 use ennead_host::clock::{DeadlineError, Stopwatch, pause_for, wait_until};
 use ennead_model::NodeName;
 use ennead_platform::progress::{say_with_time, tell_while};
-use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use futures::future::{join_all, try_join_all};
 
 use super::impact::{Impact, Request, require_served};
 use crate::Platform as _;
-use crate::frame::stopped;
+use crate::frame::{cancelled_during_power_cuts, stopped};
 
 /// How long requests may fail before the drill gives up.
 pub(crate) const SERVED_MAX: Duration = Duration::from_mins(2);
@@ -135,7 +135,7 @@ impl Client {
         meanwhile: impl AsyncFnOnce(Duration) -> Result<T, CommandError>,
     ) -> Result<(Impact, T), CommandError> {
         self.served_since(Duration::ZERO).await?;
-        let cancel = cancelled_by_ctrl_c()?;
+        let cancel = cancelled_during_power_cuts()?;
 
         let names = nodes.iter().map(NodeName::as_str).collect::<Vec<_>>().join(", ");
         say_with_time(&format!("cutting power to {names}"));

@@ -18,7 +18,8 @@ impl<'a> SpotCheck<'a> {
     pub async fn begin(session: &'a Session, cloud: &CloudInventory) -> Result<Self, String> {
         let mut pages = Vec::new();
         for (_, floating) in session.floating_ips(cloud) {
-            let apps = session.spec().fleet.apps.values().filter(|app| can_browse(app));
+            let apps = session.spec().fleet.apps.values();
+            let apps = apps.filter(|app| can_browse(app) && app.replicas > 0);
             for page in apps.map(Page::of).chain([Page::of_entry()]) {
                 let answer = page.ask(floating.ip).await;
                 let answer = answer.and_then(|it| it.require_service().map(|()| it));

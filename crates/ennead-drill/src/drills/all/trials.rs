@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use ennead_audit::unfinished_update;
 use ennead_host::Command;
 use ennead_model::{App, NodeName};
 use ennead_planner::plan::{node_by_node, update_plan};
@@ -229,6 +230,13 @@ impl Trials<'_> {
         const COMMAND: &str = "drill all";
         let session = self.session;
         let mut lock = Some(session.lock(COMMAND, false).await?);
+        // This would install the harmful package on more nodes, and count as a person's all-clear.
+        if unfinished_update(&session.audited_runs().await?).is_some() {
+            let why = "an unattended update has stopped: run `ennead node update` by hand first";
+            case.leave_unproven(why.to_owned());
+            return Ok(());
+        }
+
         for node in session.pool().names() {
             let needs_reboot = Command::new("touch").arg("/run/reboot-required");
             session.pool().run(&node, &needs_reboot).await.or_exit(Exit::DrillFailed)?;

@@ -11,7 +11,7 @@ use ennead_model::{App, AppName, NodeName, components};
 use ennead_planner::survive::{Layout, Servers, lose};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
-use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_platform::session::Session;
 use ennead_platform::survival::layout;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
@@ -20,7 +20,9 @@ use tokio_util::sync::CancellationToken;
 use self::draw::{Kind, steps};
 use crate::drills::writer::Writer;
 use crate::evidence::{self, Limit};
-use crate::frame::{audited, healthy, require_permission, reset_guards};
+use crate::frame::{
+    audited, cancelled_during_power_cuts, healthy, require_permission, reset_guards,
+};
 use crate::steady::{primaries, probe_node};
 use crate::traffic::addresses::Addresses;
 use crate::traffic::client::{Client, SERVED_MAX};
@@ -66,7 +68,7 @@ pub async fn run(
         app: super::apps::app_with_users(session.spec(), app)?,
         writer,
         users: Client::start(),
-        cancel: cancelled_by_ctrl_c()?,
+        cancel: cancelled_during_power_cuts()?,
     };
 
     let seed = seed.unwrap_or_else(|| rand::random::<u16>().into());

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use ennead_drill::drills::database::{Asked, execute};
-use ennead_drill::{DrillReport, MarkKind, Progress};
+use ennead_drill::{DrillReport, MarkKind, Progress, cancelled_during_power_cuts};
 use ennead_platform::Global;
 use ennead_platform::progress::{say_with_time, tell_while};
-use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_platform::session::Session;
 use serde::Serialize;
 use tokio::sync::watch;
 
@@ -42,7 +42,7 @@ struct SpreadSeconds {
 /// Runs a drill of the database and shows its result.
 pub(super) async fn run(global: &Global, asked: &Asked, json: bool) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    let cancel = cancelled_by_ctrl_c()?;
+    let cancel = cancelled_during_power_cuts()?;
 
     let (doing, activity) = watch::channel("starting the drill".to_owned());
     let on_progress = |progress: Progress| {
