@@ -26,7 +26,7 @@ pub use keepers::{KEEPERS, keepers};
 pub use log::{AuditLog, LogError};
 pub use record::{Event, FORMAT_VERSION, GENESIS, Head, Record, Tally, Verdict, Who, head_of};
 pub use runs::{
-    Ending, FOUND_EMPTY, Outdated, Run, UNATTENDED_UPDATE, UPDATE, outdated, runs, since_deletion,
-    unfinished_update,
+    DRILL_MAX, Ending, FOUND_EMPTY, Outdated, Run, UNATTENDED_UPDATE, UPDATE, outdated,
+    running_drill, runs, since_deletion, unfinished_update,
 };
 pub use verify::{Problem, Wrong, read_chain};

@@ -1,7 +1,7 @@
 //! Groups records into runs: what was done, by whom, and how it ended.
 
 use ennead_model::Digest;
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
 
 use crate::record::{Event, Record, Tally, Verdict, Who};
@@ -121,6 +121,18 @@ pub fn unfinished_update(runs: &[Run]) -> Option<&Run> {
     unfinished
 }
 
+/// A drill that was killed never records its end, so it counts as running only for this long. That
+/// is twice the longest `drill soak`.
+pub const DRILL_MAX: SignedDuration = SignedDuration::from_hours(24);
+
+/// Returns a drill that may still be running. The lock cannot tell, because most drills take none.
+pub fn running_drill(runs: &[Run], now: Timestamp) -> Option<&Run> {
+    since_deletion(runs).iter().rfind(|run| {
+        let is_open = run.ending == Ending::Unknown && now.duration_since(run.at) < DRILL_MAX;
+        is_open && run.command.starts_with("drill ")
+    })
+}
+
 /// What the next `up` would revert, with the run that rolled out the newer version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outdated<'a> {
@@ -186,6 +198,21 @@ mod tests {
             runs.push(ended(UPDATE, Verdict::Done));
             assert_eq!(unfinished_update(&runs), None);
         }
+    }
+
+    #[test]
+    fn a_drill_runs_until_it_ends_or_must_have_been_killed() {
+        let (drill, begun) = (run("drill lb-loss", "a", 1), Timestamp::UNIX_EPOCH);
+        let soon = begun + SignedDuration::from_hours(12);
+        let mut runs = vec![drill.clone(), run(UPDATE, "a", 1)];
+        assert_eq!(running_drill(&runs, soon), Some(&drill));
+        assert_eq!(running_drill(&runs, begun + DRILL_MAX), None);
+        assert_eq!(running_drill(&[drill, run("down", "a", 1)], soon), None);
+
+        let tally =
+            Tally { verdict: Verdict::Failed, steps: 1, changed: 1, failed: 1, not_started: 0 };
+        runs[0].ending = Ending::Ended { at: begun, tally };
+        assert_eq!(running_drill(&runs, soon), None);
     }
 
     #[test]

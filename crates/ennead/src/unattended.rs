@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use ennead_audit::{UNATTENDED_UPDATE, unfinished_update};
+use ennead_audit::{DRILL_MAX, Run, UNATTENDED_UPDATE, running_drill, unfinished_update};
 use ennead_drill::traffic::spot_check::SpotCheck;
 use ennead_host::clock::{self, Stopwatch, pause_for};
 use ennead_model::{Inventory, NodeName};
@@ -37,6 +37,10 @@ pub(crate) async fn run(
     refresh: impl Future<Output = Result<(), CommandError>>,
 ) -> Result<Exit, CommandError> {
     require_layout(session)?;
+    // Nodes keep copies of the audit log. Their addresses come from the cloud.
+    session.observe_cloud().await?;
+    // Before the lock, because some drills need that midway, and fail if it is taken.
+    require_no_drill(session).await?;
     let lock = session.lock(UNATTENDED_UPDATE, true).await?;
     let visitors = tell_while("checking the platform", Box::pin(require_safety(session))).await?;
 
@@ -46,6 +50,8 @@ pub(crate) async fn run(
     announce(&plan);
 
     if !plan.steps.is_empty() {
+        // Minutes may have passed since the first look.
+        require_no_drill(session).await?;
         let watch = async |node: &NodeName| {
             let what = format!("watching visitors and alerts for {} s", time.as_secs());
             say_with_time(&format!("{node} is in use again; {what}"));
@@ -72,6 +78,25 @@ fn require_layout(session: &Session) -> Result<(), CommandError> {
     }
     let why = format!("the layout does not keep the promise `maintenance`: {}", promise.summary);
     Err(refusal(why, "see `ennead check --survive`, or run `ennead node update` by hand"))
+}
+
+/// Fails while a drill runs: between two of its faults, the platform looks healthy.
+async fn require_no_drill(session: &Session) -> Result<(), CommandError> {
+    let Some(why) = drill_in_progress(session).await? else { return Ok(()) };
+    let hint = format!(
+        "try again after the drill; if it was killed, wait until it is {} hours old, or run \
+         `ennead node update` by hand",
+        DRILL_MAX.as_hours()
+    );
+    Err(refusal(why, &hint))
+}
+
+/// Describes a drill of any operator that has not ended.
+async fn drill_in_progress(session: &Session) -> Result<Option<String>, CommandError> {
+    let runs = Box::pin(session.audited_runs()).await?;
+    Ok(running_drill(&runs, clock::now()).map(|Run { who, command, at, .. }| {
+        format!("{} began `{command}` on {}, and it has not ended", who.name, minute(*at))
+    }))
 }
 
 /// Fails unless the platform can afford an update now. Returns what visitors get before it.
@@ -116,8 +141,8 @@ async fn critical_alert(session: &Session) -> Result<Option<String>, CommandErro
     Ok(critical.map(|alert| format!("the alert {} fires: {}", alert.name, alert.summary)))
 }
 
-/// Fails if a critical alert fires, or if visitors are not served. Ends when `time` has passed, and
-/// the platform is healthy.
+/// Fails if a critical alert fires, if visitors are not served, or if a drill has begun. Ends when
+/// `time` has passed, and the platform is healthy.
 async fn watch(session: &Session, visitors: &SpotCheck<'_>, time: Duration) -> Result<(), String> {
     let (begun, mut failed_rounds) = (Stopwatch::start(), 0);
     loop {
@@ -136,7 +161,8 @@ async fn watch(session: &Session, visitors: &SpotCheck<'_>, time: Duration) -> R
             say_with_time(&why);
         } else if begun.elapsed() >= time {
             // Alerts need time to fire, and those of the node are silenced for a little longer.
-            return Box::pin(ennead_drill::healthy(session)).await.map_err(|it| it.message);
+            Box::pin(ennead_drill::healthy(session)).await.map_err(|it| it.message)?;
+            return drill_in_progress(session).await.map_err(|it| it.message)?.map_or(Ok(()), Err);
         }
         pause_for(PAUSE).await;
     }

@@ -38,6 +38,7 @@ pub(super) fn checks() -> Checks {
     checks.require("a server outside the platform gets the guide's timer", set_up);
 
     checks.run("nothing is updated while a node is in maintenance", refuse_in_maintenance);
+    checks.run("nothing is updated during a drill", refuse_in_a_drill);
     checks.run("the timer updates every node, and no request fails", update_all);
     checks.run("a killed update raises an alert, which ends when it is finished", kill_an_update);
     checks.run("a package that breaks the private network stops at the first node", do_harm);
@@ -156,6 +157,17 @@ fn refuse_in_maintenance(lab: &TestLab) {
     let printed = fire(lab);
     lab.run("node maintenance crm-app-ash-1 --end").succeeds();
     assert!(printed.contains("nothing was changed; crm-app-ash-1 is out of use"), "{printed}");
+}
+
+fn refuse_in_a_drill(lab: &TestLab) {
+    wait_until_all_is_well(lab);
+    let mut drill = lab.place.start(&["drill", "load", "/visits", "--rate=60", "--seconds=600"]);
+    drill.wait_for("sending 60 requests");
+    let printed = fire(lab);
+    // Unlike a killed drill, this one records its end.
+    drill.interrupt();
+    drill.end();
+    assert!(printed.contains("began `drill load`"), "{printed}");
 }
 
 fn update_all(lab: &TestLab) {
