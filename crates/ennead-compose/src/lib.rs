@@ -162,15 +162,18 @@ pub fn procfile(
     }
 
     let release = processes.iter().position(|(name, _)| *name == "release");
-    let mut release = release.map(|at| processes.remove(at).1);
+    let release = release.map(|at| processes.remove(at).1);
     if processes.is_empty() {
         return Err("the Procfile has no process that keeps running, and `release` needs one: \
                     add one, or write that command into `migrate` of an application"
             .to_owned());
     }
 
+    // Only one application gets `release`, or a deploy would run it once for each.
+    let main = processes.iter().position(|(name, _)| *name == "web").unwrap_or(0);
     let mut imported = Imported::default();
-    for (name, command) in processes {
+    for (at, (name, command)) in processes.into_iter().enumerate() {
+        let app = project.prefixed(&name);
         let mut table = Table::default();
         table.set("source", project.source("."));
         table.set("command", command);
@@ -184,8 +187,13 @@ pub fn procfile(
         } else {
             table.set("replicas", 1);
         }
-        release.take().into_iter().for_each(|it| table.set("migrate", it));
-        imported.add(vec![(project.prefixed(&name), table)]);
+        if let Some(release) = release.filter(|_| at == main) {
+            table.set("migrate", release);
+            imported.notes.push(format!(
+                "`release` becomes `migrate` of {app}, and runs only when that is deployed"
+            ));
+        }
+        imported.add(vec![(app, table)]);
     }
 
     if (project.read)("Dockerfile").is_none() {
@@ -210,5 +218,17 @@ mod tests {
 
         let imported = procfile("release: ./migrate\nworker: ./work\n", None, &project).unwrap();
         assert!(imported.tables.contains("migrate = \"./migrate\""), "{}", imported.tables);
+    }
+
+    #[test]
+    fn web_gets_the_release_wherever_its_line_is() {
+        let (name, dir) = ("shop", Utf8Path::new("."));
+        let project = Project { name, dir, read: &|_| None, contains: &|_| true, spec: "" };
+
+        let text = "worker: ./work\nrelease: ./migrate\nweb: ./serve\n";
+        let Imported { tables, notes, .. } = procfile(text, None, &project).unwrap();
+        let (worker, web) = tables.split_once("[apps.shop-web]").unwrap();
+        assert!(web.contains("migrate = ") && !worker.contains("migrate = "), "{tables}");
+        assert!(notes.iter().any(|it| it.contains("`migrate` of shop-web")), "{notes:?}");
     }
 }
