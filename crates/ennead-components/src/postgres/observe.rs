@@ -72,6 +72,13 @@ mod tests {
 
     use super::*;
 
+    async fn error_of(name: &str, log: &str) -> String {
+        let script = ["journalctl() { cat; }\n", include_str!("templates/subscription-error")];
+        let print = Command::new("sh").args(["-c", &script.concat(), "sh", name]);
+        let output = LocalHost::new("node").run_ok(&print.stdin(log.to_owned())).await.unwrap();
+        output.stdout_text().trim().to_owned()
+    }
+
     #[tokio::test]
     async fn only_the_subscription_that_fails_has_an_error() {
         let log = r#"1.0 postgres[5]: ERROR:  duplicate key
@@ -80,11 +87,17 @@ mod tests {
 1.3 postgres[6]: ERROR:  duplicate key
 1.4 postgres[1]: LOG:  background worker "logical replication apply worker" (PID 6) exited with 1
 "#;
-        let script = ["journalctl() { cat; }\n", include_str!("templates/subscription-error")];
-        for (name, expected) in [("shop", "duplicate key"), ("blog", "")] {
-            let print = Command::new("sh").args(["-c", &script.concat(), "sh", name]).stdin(log);
-            let output = LocalHost::new("node").run_ok(&print).await.unwrap();
-            assert_eq!(output.stdout_text().trim(), expected);
-        }
+        assert_eq!(error_of("shop", log).await, "duplicate key");
+        assert_eq!(error_of("blog", log).await, "");
+    }
+
+    #[tokio::test]
+    async fn an_older_workers_error_belongs_to_the_subscription_that_starts_again() {
+        let log = r#"1.0 postgres[5]: ERROR:  connection lost
+1.1 postgres[1]: LOG:  background worker "logical replication apply worker" (PID 5) exited with 1
+1.2 postgres[6]: LOG:  logical replication apply worker for subscription "shop" has started
+"#;
+        assert_eq!(error_of("shop", log).await, "connection lost");
+        assert_eq!(error_of("blog", log).await, "");
     }
 }
