@@ -79,7 +79,7 @@ pub async fn collect(build: Build, directory: &Utf8Path) -> Result<(), CommandEr
 
 async fn copy(from: &Utf8Path, to: &Utf8Path) -> Result<(), CommandError> {
     let unfinished = Utf8PathBuf::from(format!("{to}.new"));
-    let script = r#"umask 022; rm -rf -- "$2"; cp -R -- "$1" "$2""#;
+    let script = r#"umask 022; rm -rf -- "$2"; cp -RH -- "$1" "$2""#;
     let copy = Command::new("sh").args(["-ec", script, "sh", from.as_str(), unfinished.as_str()]);
 
     LocalHost::new("this machine").run_ok(&copy).await.or_exit(Exit::Internal)?;

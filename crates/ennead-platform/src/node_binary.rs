@@ -1,7 +1,7 @@
 //! Finds the ennead that runs on the nodes: a build of the same code for Linux on x86-64.
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_host::{environment, files};
+use ennead_host::files;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 
@@ -26,7 +26,8 @@ pub fn find(build: Build) -> Result<Utf8PathBuf, CommandError> {
         return require_same_code(&path, build.version).map(|()| path);
     }
     if FITS_NODES {
-        return environment::executable().or_exit(Exit::Internal);
+        // This stays the running binary, even if an upgrade or a build replaces its file.
+        return Ok(format!("/proc/{}/exe", std::process::id()).into());
     }
 
     let wanted = paths::artifacts().join(artifact(build));

@@ -48,5 +48,7 @@ impl Session {
 
 async fn check_node_binary(global: &Global, spec: &Spec) -> Result<Option<Finding>, CommandError> {
     let binary = crate::node_binary::find(global.build)?;
+    // A finding names the file, and not a link to it.
+    let binary = binary.canonicalize_utf8().unwrap_or(binary);
     check_program(&binary, &spec.cloud.image).await.or_exit(Exit::Internal)
 }
