@@ -76,13 +76,16 @@ fn show_findings(global: &Global, args: &CheckArgs, checked: &session::Checked) 
     }
 
     print_findings(&checked.findings);
-    let count = |severity| checked.findings.iter().filter(|f| f.severity == severity).count();
+    let count = |severity, word| {
+        let count = checked.findings.iter().filter(|f| f.severity == severity).count();
+        format!("{count} {word}{}", if count == 1 { "" } else { "s" })
+    };
     ui::say(format!(
-        "{}: {} errors, {} warnings, {} notes.",
+        "{}: {}, {}, {}.",
         global.spec,
-        count(Severity::Error),
-        count(Severity::Warning),
-        count(Severity::Note)
+        count(Severity::Error, "error"),
+        count(Severity::Warning, "warning"),
+        count(Severity::Note, "note")
     ));
 }
 
