@@ -8,7 +8,7 @@ fn proxies_to_the_database_and_the_caches_have_keepalives_instead_of_timeouts() 
         include_str!("../src/cache_proxy/templates/haproxy.cfg"),
     ] {
         // The rest is for status pages.
-        let sessions = template.split("frontend alive").next().unwrap_or_default();
+        let sessions = template.split("frontend status").next().unwrap_or_default();
         let has = |start: &str| sessions.lines().any(|line| line.trim().starts_with(start));
 
         for timeout in ["timeout client ", "timeout server ", "timeout tunnel "] {

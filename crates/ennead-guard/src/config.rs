@@ -35,8 +35,7 @@ pub struct Config<Id = ServerId> {
     /// All nodes that run a guard, with their sites.
     #[serde(rename = "vantages")]
     pub observers: BTreeMap<NodeName, SiteName>,
-    /// Their private addresses, for heartbeats. The configuration of version 0.3.0 has none.
-    #[serde(default)]
+    /// Their private addresses, for heartbeats.
     pub addresses: BTreeMap<NodeName, Ipv4Addr>,
     /// The private addresses of the nodes without a guard, which send heartbeats too.
     #[serde(default)]

@@ -212,9 +212,6 @@ pub struct Observation {
     /// known while the API does not answer.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub installed: Option<String>,
-    /// The warnings of a node with ennead 0.3.0 that its status cannot express.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub notes: Vec<String>,
 }
 
 /// Whether a component is healthy.
@@ -288,16 +285,14 @@ impl ServerFacts {
 impl Observation {
     /// Creates the observation of an instance without a completed order, drift or role.
     pub fn new(health: Known<Health>, status: Known<serde_json::Value>) -> Self {
-        let (drift, notes) = (Vec::new(), Vec::new());
         Self {
             applied: None,
             outline: None,
-            drift,
+            drift: Vec::new(),
             health,
             role: None,
             status,
             installed: None,
-            notes,
         }
     }
 

@@ -93,17 +93,6 @@ pub async fn metrics_of(name: &str) -> Result<String, CommandError> {
     }
 }
 
-/// `ennead node health`: returns the metrics that the collector of 0.3.0 gets from this binary,
-/// until `up` has replaced it.
-pub async fn health() -> Result<String, CommandError> {
-    let (host, state) = this_node();
-    let all = metrics::of_components(&host, &state, "").await;
-    let all = all.map_err(|problem| CommandError::Observe { why: problem.error })?;
-    let mut wanted = ennead_components::status::Metrics::default();
-    wanted.keep(&all.to_string(), &["ennead_component_", "ennead_volume_"]);
-    Ok(wanted.to_string())
-}
-
 /// `ennead node test`: reads a condition, writes whether it holds.
 pub async fn test() -> Result<(), CommandError> {
     let condition: Condition = read("condition").await?;

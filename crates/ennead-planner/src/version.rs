@@ -10,7 +10,7 @@ use ennead_model::{Inventory, Known, NodeFacts};
 pub use semver::Version;
 
 /// The oldest version that this one upgrades. Code for the transition from older ones can go.
-pub const UPGRADES_FROM: Version = Version::new(0, 3, 0);
+pub const UPGRADES_FROM: Version = Version::new(0, 4, 0);
 
 /// The last version that did not label servers, or name itself in a deploy key's requests.
 pub const UNNAMED: Version = Version::new(0, 2, 0);

@@ -231,7 +231,6 @@ fn component_status(node: &str, name: &str, observation: Option<&Observation>) -
     let mut instance = observation.cloned().unwrap_or(absent);
 
     let mut warnings = Vec::new();
-    warnings.extend(instance.notes.iter().map(|note| format!("{name} on {node}: {note}")));
     match ennead_components::find(name).map(|it| (it.warnings)(node, &instance)) {
         Some(Known::Known(own)) => warnings.extend(own),
         // Also if the node has reported a status that this version cannot read.

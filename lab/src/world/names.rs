@@ -24,11 +24,6 @@ impl LabNames {
         format!("lab-{}", self.id)
     }
 
-    /// The name that version 0.3.0 gave to that link.
-    pub(crate) fn former_host_link(&self) -> String {
-        format!("en{}", self.id)
-    }
-
     /// The common prefix of all its network namespaces.
     pub fn namespace_prefix(&self) -> String {
         format!("en{}-", self.id)

@@ -76,10 +76,9 @@ pub(crate) async fn ensure_internet(place: &LabPlace) -> Result<(), Cause> {
 
 /// Removes this machine's link to the lab's internet.
 pub(crate) async fn remove_host_link(names: &LabNames) -> Result<(), Cause> {
-    for host in [names.host_link(), names.former_host_link()] {
-        if link_exists(&host)? {
-            namespace::script(&[format!("link delete {host}")]).await?;
-        }
+    let host = names.host_link();
+    if link_exists(&host)? {
+        namespace::script(&[format!("link delete {host}")]).await?;
     }
     Ok(())
 }

@@ -19,8 +19,6 @@ const CONFIG_PATH: &str = "/etc/haproxy/public.cfg";
 /// HAProxy needs this much even for few connections.
 const ROOM_MIN_MIB: u32 = 256;
 const PAGES_PER_MIB: u64 = 256;
-/// Version 0.3.0 had the users' certificate here.
-const OLD_PATHS: [&str; 2] = ["/etc/haproxy/tls/web.pem", "/etc/haproxy/tls/web.pem.key"];
 
 #[derive(Template)]
 #[template(path = "haproxy/templates/public.service", escape = "none")]
@@ -75,7 +73,6 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node, spar
         file(CONFIG_PATH, web::config(context, node, limits)),
         file(UNIT_PATH, render(&Service { limits })),
     ]);
-    to.files.extend(OLD_PATHS.map(|path| NodeAction::Absent { path: path.into() }));
 
     let pages = u64::from(limits.memory_max_mib()) * PAGES_PER_MIB;
     to.sysctls.extend([
@@ -90,8 +87,7 @@ pub(super) fn add(to: &mut Declaration, context: &Context<'_>, node: &Node, spar
         sysctl("net.ipv4.tcp_migrate_req", "1"),
     ]);
 
-    // First, so that in an upgrade from 0.3.0 it listens before the other HAProxy stops doing so.
-    to.units.insert(0, unit(PUBLIC_UNIT, OnChange::Reload, &watched));
+    to.units.push(unit(PUBLIC_UNIT, OnChange::Reload, &watched));
     to.priorities.push((PUBLIC_UNIT.to_owned(), Priority::Public));
     to.disruption = Disruption::InTurn;
     to.memory_mib += limits.memory_mib();

@@ -14,13 +14,6 @@ use crate::status::Metrics;
 use crate::{Context, Declaration, Port, components_of};
 
 const CONSTANTS_PATH: &str = "/var/lib/ennead-metrics/spec.prom";
-/// What collected the metrics in 0.3.0.
-const OBSOLETE: [&str; 4] = [
-    "/etc/ennead/metrics/collect",
-    "/etc/kubernetes/apps-metrics.tmpl",
-    "/etc/kubelet/reserve.prom",
-    "/var/lib/ennead-metrics/certificates",
-];
 const ARGUMENTS_PATH: &str = "/etc/default/prometheus-node-exporter";
 const EXPORTER_UNIT: &str = "prometheus-node-exporter.service";
 const COLLECT_SERVICE_PATH: &str = "/etc/systemd/system/ennead-metrics.service";
@@ -156,7 +149,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ..offers()
     };
     restart_always(&mut declaration, EXPORTER_UNIT);
-    declaration.files.extend(OBSOLETE.map(|path| NodeAction::Absent { path: path.into() }));
 
     let mut healthy = vec![
         https_ok_as(&SERVER, format!("https://{}:{PORT}/", node.address)),

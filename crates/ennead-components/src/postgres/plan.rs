@@ -160,8 +160,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             role_changed(),
             psql(context),
             script(SUBSCRIPTION_ERROR, include_str!("templates/subscription-error")),
-            // 0.3.0 wrote it.
-            NodeAction::Absent { path: "/etc/patroni/hold-clients".into() },
         ],
         prepare: [keep_old_password()].into_iter().chain(try_settings(context)).collect(),
         priorities: vec![("patroni.service".to_owned(), Priority::Query)],

@@ -3,7 +3,7 @@
 use ennead_model::DatabaseName;
 use serde::Deserialize;
 
-use super::{Instance, subscriptions, supabase};
+use super::{Instance, supabase};
 use crate::{Connection, Error, RawName, Text, sql};
 
 /// Hardens one database, or all. Returns the tables that have left a publication for it, and that
@@ -46,7 +46,6 @@ pub(super) async fn harden(
 async fn harden_one(instance: &Instance<'_>, database: &RawName) -> Result<Vec<Text>, Error> {
     let session = instance.connect(database.as_str()).await?;
     demote_extensions(&session).await?;
-    subscriptions::harden(&session).await?;
 
     // By this schema, because a restore keeps Supabase's database under another name.
     if session.value("SELECT to_regnamespace('pg_ennead') IS NULL", &[]).await? {

@@ -38,22 +38,6 @@ impl Followed {
     }
 }
 
-/// Gives an import that an earlier version has begun the same limits.
-pub(super) async fn harden(session: &Connection) -> Result<(), Error> {
-    let revoke = "SELECT format('REVOKE pg_create_subscription FROM %s', member::regrole)
-        FROM pg_auth_members WHERE roleid = 'pg_create_subscription'::regrole
-            AND pg_get_userbyid(member) = ('import-' || current_database())::name";
-    session.run_each(revoke, &[]).await?;
-
-    let is_unpinned = "SELECT FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
-        WHERE datname = current_database() AND to_regnamespace('pg_ennead_import') IS NULL
-            AND pg_get_userbyid(subowner) = ('import-' || datname)::name";
-    if session.finds(is_unpinned, &[]).await? {
-        session.run(include_str!("pin-subscription.sql")).await?;
-    }
-    Ok(())
-}
-
 /// Removes what has pinned an address. No subscription may be left.
 pub(super) async fn unpin(session: &Connection) -> Result<(), Error> {
     if session.value("SELECT to_regnamespace('pg_ennead_import') IS NULL", &[]).await? {

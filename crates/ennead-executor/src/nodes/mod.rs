@@ -7,7 +7,6 @@ mod audit;
 mod error;
 mod host;
 mod pool;
-mod previous;
 mod program;
 mod reach;
 

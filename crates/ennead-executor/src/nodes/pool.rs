@@ -324,11 +324,7 @@ impl NodePool {
     pub async fn observe_scope(&self, node: &NodeName, scope: &Scope) -> Known<NodeFacts> {
         let call = async {
             let request = serde_json::json!(scope).to_string();
-            let answer = self.call(node, Agent::Observe, request, OBSERVE).await?;
-            let mut facts = super::previous::node_facts(answer).map_err(|error| {
-                let command = "ennead node observe".to_owned();
-                NodeError::Answer { node: node.clone(), command, what: error.to_string() }
-            })?;
+            let mut facts: NodeFacts = self.call(node, Agent::Observe, request, OBSERVE).await?;
             facts.has_other_binary = !facts.ennead.contains(&self.program().await?.digest16());
             Ok::<_, NodeError>(facts)
         };

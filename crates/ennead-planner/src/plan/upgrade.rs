@@ -171,7 +171,7 @@ mod tests {
     /// their labels, and the release in between would be refused as older.
     #[test]
     fn the_oldest_release_that_is_upgraded_is_at_most_one_minor_of_kubernetes_behind() {
-        let (release, its_kubernetes) = (Version::new(0, 3, 0), Minor(36));
+        let (release, its_kubernetes) = (Version::new(0, 4, 0), Minor(36));
         assert_eq!(UPGRADES_FROM, release, "name its Kubernetes here");
         for artifact in [KUBE, K3S] {
             assert!(Minor::of(artifact) <= its_kubernetes.next(), "raise UPGRADES_FROM");

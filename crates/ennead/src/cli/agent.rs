@@ -54,8 +54,6 @@ pub(crate) enum AgentCommand {
         #[arg(long, value_name = "COMPONENT")]
         of: Option<String>,
     },
-    /// Print which components are healthy, for the collector of ennead 0.3.0
-    Health,
     /// Test the condition on standard input
     Test,
     /// Run an action of a component
@@ -248,7 +246,6 @@ impl AgentCommand {
                 | Self::Elasticsearch
                 | Self::Processes
                 | Self::Observe
-                | Self::Health
                 | Self::Volumes(NodeVolumesCommand::Flush)
         )
     }

@@ -40,9 +40,6 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
         AgentCommand::Apply => commands::apply().await.or_exit(Exit::Internal)?,
         AgentCommand::Confirm => commands::confirm().await.or_exit(Exit::Internal)?,
         AgentCommand::Observe => commands::observe().await.or_exit(Exit::Internal)?,
-        AgentCommand::Health => {
-            ui::line(commands::health().await.or_exit(Exit::Internal)?.trim_end());
-        }
         AgentCommand::Metrics { certificates, of } => metrics(certificates, of.as_deref()).await?,
         AgentCommand::Test => commands::test().await.or_exit(Exit::Internal)?,
         AgentCommand::Act { component, verb, arguments } => act(component, verb, arguments).await?,

@@ -93,8 +93,6 @@ pub(crate) fn add(stanza: &str, repositories: &[Repository<'_>], to: &mut Declar
 /// the primary keeps a record.
 pub(crate) async fn watch(host: &dyn Host, order: &Watch) -> Result<(), ComponentError> {
     former_primary::retry(host).await?;
-    // During an upgrade, the collector of 0.3.0 would report its last content as ever older.
-    host.remove("/run/ennead-archive.prom".into()).await?;
     let Some((probe, mut snapshot)) = position(host).await? else {
         for path in [STATE_PATH, SNAPSHOT_PATH] {
             host.remove(path.into()).await?;
