@@ -1,4 +1,6 @@
-//! Staging grows into the European preset under writes, and then loses each site in turn.
+//! Staging grows into the European preset under writes, and then loses its sites in turn.
+//!
+//! The loss of Helsinki is not tried: it has only a control server, and Falkenstein has one too.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +37,6 @@ pub(super) fn checks() -> Checks {
 
     checks.run("the home site is lost, and its address moves", |lab| lose(lab, "nbg"));
     checks.run("the second site is lost, and its address moves", |lab| lose(lab, "fsn"));
-    checks.run("the third site is lost", |lab| lose(lab, "hel"));
 
     checks.run("a site that is cut off does not fight for its address", |lab| {
         assert_eq!(moves_in_a_partition(lab, "fsn1,hel1"), 1);

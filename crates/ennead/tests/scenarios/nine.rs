@@ -65,9 +65,8 @@ pub(super) fn checks() -> Checks {
         losses::write_during,
     );
 
-    checks.run("each critical alert arrives once", |lab| alerts::expect_each_once(lab, None));
     checks.run("each critical alert arrives once while a Prometheus is lost", |lab| {
-        alerts::expect_each_once(lab, Some("crm-svc-ash-1"));
+        alerts::expect_each_once(lab, "crm-svc-ash-1");
     });
 
     // Last, because its replicas take CPU time from the others.

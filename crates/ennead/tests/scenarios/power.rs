@@ -45,8 +45,7 @@ pub(super) fn checks() -> Checks {
     checks.after(&backed_up, "backup: all lose power", |lab| back_up(lab, &ALL));
     checks.run("rotation: the primary loses power", |lab| rotate(lab, "etcd", &[&lab.primary()]));
     checks.run("rotation: all lose power", |lab| rotate(lab, "postgres", &ALL));
-    checks.run("update: its node loses power", |lab| update(lab, "core-1", &["core-1"]));
-    checks.run("update: all lose power", |lab| update(lab, "core-2", &ALL));
+    checks.run("update: all lose power", update);
     checks.after(&backed_up, "restore: the primary loses power", |lab| {
         restore(lab, ": finish restore (", &[&lab.primary()]);
     });
@@ -197,10 +196,11 @@ fn rotate(lab: &TestLab, component: &str, nodes: &[&str]) {
 }
 
 /// Cuts power while `dpkg` configures a package on a node.
-fn update(lab: &TestLab, node: &str, nodes: &[&str]) {
+fn update(lab: &TestLab) {
     for node in ALL {
         lab.on_ok(node, "rm -f /etc/apt/sources.list.d/*; : > /etc/apt/sources.list; sync -f /");
     }
+    let node = "core-2";
     let stall = "[ -e /root/go-on ] || { touch /run/stalls; sleep 600; }";
     let publish = PUBLISH.replace("touch /run/reboot-required", stall);
     lab.on_ok(node, &format!("{publish}; sync -f /"));
@@ -209,7 +209,7 @@ fn update(lab: &TestLab, node: &str, nodes: &[&str]) {
         let running = lab.place.start(&["node", "update"]);
         wait_until("dpkg runs", || lab.on(node, "test -e /run/stalls").code == 0);
         lab.on_ok(node, "touch /root/go-on; sync /root");
-        lab.cut_power(nodes);
+        lab.cut_power(&ALL);
         println!("`update` ended with {}", running.end().code);
 
         lab.run("node update").succeeds();

@@ -36,10 +36,10 @@ pub(super) fn checks() -> Checks {
         lab.run("deploy").succeeds();
     });
 
-    checks.run("`supabase test` passes whole", expect_the_whole_suite);
+    // This ends with the whole suite, so the services have open connections when the power fails.
+    checks.run("a rotation of all secrets ends the old keys and sessions", rotate);
     let cut = checks.drill("the primary loses its power", "power-loss --rto-limit 300");
     checks.after(&cut, "`supabase test` passes after a power loss", expect_the_whole_suite);
-    checks.run("a rotation of all secrets ends the old keys and sessions", rotate);
 
     checks
 }

@@ -45,10 +45,10 @@ pub(crate) fn install_receiver(lab: &TestLab, node: &str) {
     lab.on_ok(node, "systemctl enable --now receiver");
 }
 
-/// Causes the three alerts, perhaps while the server of one Prometheus is off.
-pub(super) fn expect_each_once(lab: &TestLab, lost: Option<&str>) {
+/// Causes the three alerts while the server of one Prometheus is off.
+pub(super) fn expect_each_once(lab: &TestLab, lost: &str) {
     wait_for_health(lab);
-    let monitors: Vec<_> = MONITORS.into_iter().filter(|it| Some(it.0) != lost).collect();
+    let monitors: Vec<_> = MONITORS.into_iter().filter(|it| it.0 != lost).collect();
     let firing = |monitor| {
         let fires = |(name, label, value): &&(&str, &str, &str)| {
             let alert =
@@ -65,7 +65,7 @@ pub(super) fn expect_each_once(lab: &TestLab, lost: Option<&str>) {
     let begun = jiff::Timestamp::now();
 
     while_writing(lab, || {
-        lab.power(lost.as_slice(), "poweroff", "off");
+        lab.power(&[lost], "poweroff", "off");
         lab.on_ok(NODE, &format!("{FILL}; systemctl stop {SERVICE}"));
         for (node, _) in &databases {
             lab.on_ok(node, "systemctl stop patroni");
@@ -81,7 +81,7 @@ pub(super) fn expect_each_once(lab: &TestLab, lost: Option<&str>) {
         // A repeated message would come before this one.
         wait_until("their ends arrive", || !count(lab, &monitors, begun, "resolved").contains(&0));
 
-        lab.power(lost.as_slice(), "poweron", "running");
+        lab.power(&[lost], "poweron", "running");
         wait_for_health(lab);
     });
     assert_eq!(count(lab, &MONITORS, begun, "firing"), [1; 3], "messages for {EXPECTED:?}");
