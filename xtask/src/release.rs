@@ -27,11 +27,9 @@ const DEPENDS: &str = "curl, openssh-client, procps";
 
 /// Builds everything and writes the packages, their checksums and a software bill of materials.
 pub(crate) fn run_release(is_untested: bool) -> anyhow::Result<()> {
-    anyhow::ensure!(
-        is_untested || crate::test::has_passed("upgrade")?,
-        "the scenario `upgrade` has not passed on this code, so platforms may not reach this \
-         release: run `./test upgrade`, or build packages for yourself with `--untested`"
-    );
+    if !is_untested {
+        crate::test::require_passes_for_release()?;
+    }
 
     let month =
         output(Command::new("git").args(["log", "-1", "--format=%cd", "--date=format:%Y-%m"]))?;

@@ -4,6 +4,7 @@
 //! skipped.
 
 mod catalogue;
+mod freeze;
 mod parts;
 mod platform;
 mod record;
@@ -20,6 +21,7 @@ use anyhow::Context as _;
 use jiff::Timestamp;
 
 use catalogue::{Check, with_needs};
+use freeze::Freeze;
 use platform::Outcome;
 use record::{Record, State};
 use suite::{Rights, Suite};
@@ -153,12 +155,30 @@ fn what_is_left(all: &[Check], tally: &Tally) -> String {
     }
 }
 
-/// Returns whether the record has a pass on this code for every check of a scenario.
-pub(crate) fn has_passed(scenario: &str) -> anyhow::Result<bool> {
+/// Fails unless every check has passed since the freeze, and `upgrade` on this very code.
+pub(crate) fn require_passes_for_release() -> anyhow::Result<()> {
+    const HINT: &str = "or build packages for yourself with `--untested`";
     let all = catalogue::read()?;
-    let record = Record::read(&all)?;
-    let states = all.iter().filter(|it| it.scenario == scenario).map(|it| record.state(it));
-    Ok(states.min() == Some(State::Passed))
+    let (record, freeze) = (Record::read(&all)?, Freeze::read(&all)?);
+
+    let open = freeze.open(&all, &record);
+    let mut scenarios: Vec<&str> = open.iter().map(|check| check.scenario).collect();
+    scenarios.dedup();
+    anyhow::ensure!(
+        open.is_empty(),
+        "{} checks have not passed since the freeze at {}: run `./test {}`, {HINT}",
+        open.len(),
+        freeze.commit,
+        scenarios.join(" ")
+    );
+
+    let mut upgrade = all.iter().filter(|check| check.scenario == "upgrade");
+    anyhow::ensure!(
+        upgrade.all(|check| record.state(check) == State::Passed),
+        "the scenario `upgrade` has not passed on this code, so platforms may not reach this \
+         release: run `./test upgrade`, {HINT}"
+    );
+    Ok(())
 }
 
 /// Keeps out a second run, which would write to the same logs and remove this one's platform.
@@ -175,6 +195,10 @@ fn print_status(all: &[Check], promises: &[&Check]) -> anyhow::Result<ExitCode> 
     println!("{}", status::summary(all, promises, &record, Timestamp::now()).join("\n"));
 
     // A copy without Git's history has nothing to compare with.
+    if let Ok(freeze) = Freeze::read(all) {
+        let (open, commit) = (freeze.open(all, &record).len(), freeze.commit);
+        println!("Release:    {open} checks need a pass since the freeze at {commit}");
+    }
     let release = include_str!("../../../crates/ennead/tests/scenarios/previous-release").trim();
     let mut show = std::process::Command::new("git");
     if let Ok(shown) = show.args(["show", &format!("{release}:{}", record::PATH)]).output() {
