@@ -118,6 +118,12 @@ impl Entry {
         Ok(connection.insert(host).clone())
     }
 
+    /// Returns the connection if it is open. That does not ask the node.
+    async fn open_host(&self) -> Option<SshHost> {
+        let host = self.connection.lock().await.clone()?;
+        host.is_open().await.then_some(host)
+    }
+
     /// Closes the connection, even if an earlier ennead process left it open.
     async fn close(&self) {
         self.connection.lock().await.take();
@@ -263,8 +269,11 @@ impl NodePool {
         deadline: Duration,
     ) -> Result<NodeReport, NodeError> {
         let entry = self.entry(&order.node)?;
-        // A busy node may miss an attempt to connect.
-        let host = reach::wait(&entry, self.reconnect).await?;
+        let host = match entry.open_host().await {
+            Some(host) => host,
+            // A busy node may miss an attempt to connect.
+            None => reach::wait(&entry, self.reconnect).await?,
+        };
         self.artifacts.put(&host, order).await?;
 
         let program = self.program().await?;
@@ -394,22 +403,12 @@ impl NodePool {
     }
 }
 
-/// Runs a command. Without an open connection, first checks that the SSH port answers, because a
-/// failing `ssh` would take much longer.
+/// Runs a command, and connects first if necessary.
 async fn run(entry: &Entry, command: &Command) -> Result<Output, NodeError> {
     let node = &entry.access.node;
     let answer = async {
         let connected = entry.connection.lock().await.is_some();
-        if !connected {
-            let address = (entry.access.public_ip, entry.access.port);
-            let closed = |why| NodeError::Unreachable { node: node.clone(), why };
-            // One lost packet must not make a node unknown.
-            if reach::try_port(address).await.is_err() {
-                reach::try_port(address).await.map_err(closed)?;
-            }
-        }
-
-        let host = entry.host().await?;
+        let host = if connected { entry.host().await } else { reach::connect(entry).await }?;
         host.run(command).await.map_err(|error| from_host(node, error))
     };
 

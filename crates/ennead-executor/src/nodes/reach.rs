@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use ennead_host::clock::wait_until;
+use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::{Command, Host as _, HostError, SshHost, one_line};
 use ennead_model::NodeName;
 
@@ -14,6 +14,10 @@ use super::program::{Directories, Needs, Program, parse_version};
 /// 0.4 s. A booting machine drops packets; trying again is then faster than waiting for the
 /// kernel's retransmission after a second.
 const PORT_TIMEOUT: Duration = Duration::from_millis(700);
+
+/// How long connecting may take before the port is tried. A port that is tried more than once a
+/// second would shut the operator out: see [`try_port`].
+const HEAD_START: Duration = Duration::from_millis(400);
 
 /// First pause between two attempts; it grows to eight times this value.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -63,8 +67,29 @@ pub(super) async fn wait(entry: &Entry, deadline: Duration) -> Result<SshHost, N
     answer.await.map_err(|error| late(error.to_string()))?
 }
 
+/// Connects once. Gives up early if the port does not answer, because `ssh` would wait much longer.
+pub(super) async fn connect(entry: &Entry) -> Result<SshHost, NodeError> {
+    let address = (entry.access.public_ip, entry.access.port);
+    let try_port_twice = async {
+        pause_for(HEAD_START).await;
+        // One lost packet must not make a node unknown.
+        if try_port(address).await.is_ok() { Ok(()) } else { try_port(address).await }
+    };
+
+    tokio::select! {
+        host = entry.host() => host,
+        Err(why) = try_port_twice => {
+            Err(NodeError::Unreachable { node: entry.access.node.clone(), why })
+        }
+    }
+}
+
 /// Connects to the port and disconnects: far cheaper than a failing `ssh`.
-pub(super) async fn try_port(address: (std::net::Ipv4Addr, u16)) -> Result<(), String> {
+///
+/// Use it sparingly. Since OpenSSH 9.8, each connection without a login earns its address a penalty
+/// of one second, and sshd refuses an address that has 15. Source: `sshd_config(5)`,
+/// `PerSourcePenalties`.
+async fn try_port(address: (std::net::Ipv4Addr, u16)) -> Result<(), String> {
     let target = || format!("{}:{}", address.0, address.1);
     match tokio::time::timeout(PORT_TIMEOUT, tokio::net::TcpStream::connect(address)).await {
         Ok(Ok(_)) => Ok(()),

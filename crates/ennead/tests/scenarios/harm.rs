@@ -24,6 +24,7 @@ pub(super) fn checks() -> Checks {
     checks.require("the platform comes up", TestLab::expect_up);
 
     checks.run("piped input arrives whole", piped_input_arrives_whole);
+    checks.run("many commands in a row do not shut the operator out", run_many_commands);
     let elsewhere = checks.run(
         "a directory without secrets is refused",
         another_directory_without_the_secrets_changes_nothing,
@@ -60,6 +61,17 @@ pub(super) fn checks() -> Checks {
     });
 
     checks
+}
+
+/// sshd refuses an address that often connects without logging in.
+fn run_many_commands(lab: &TestLab) {
+    for _ in 0..40 {
+        lab.on_ok("seed-1", "true");
+    }
+
+    // Open connections still work then, so only the log shows it.
+    let log = lab.on_ok("seed-1", "journalctl --unit ssh --output cat");
+    assert!(!log.contains("penalty"), "{log}");
 }
 
 /// Each answer that is cut off costs CPU time, and 45 lines in the log. A busy machine cuts a few.
