@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use ennead_components::haproxy;
 use ennead_components::kubernetes::api::{Api, Selector, Write};
+use ennead_components::kubernetes::apps::DRAIN_S;
 use ennead_components::kubernetes::client::{ApiError, Client};
 use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
 use ennead_components::kubernetes::shell::IN_CONTAINER;
@@ -33,8 +34,9 @@ use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_
 /// Timeout for each replica of a new version to become ready: some applications take minutes to
 /// load.
 const ROLLOUT_MAX: Duration = Duration::from_mins(10);
-/// How long load balancers go on using a stopping replica, unless the CPUs are saturated.
-const REROUTE_MAX: Duration = Duration::from_secs(3);
+/// How long load balancers go on using a stopping replica. Their open connections lead to it until
+/// it closes them, which it does just after its drain time.
+const REROUTE_MAX: Duration = Duration::from_secs(DRAIN_S as u64 + 1);
 const FAILED_LOG_LINES: &str = "--tail=20";
 const WAITING_LOG_LINES: &str = "--tail=8";
 const REQUEST_MAX: Duration = Duration::from_secs(30);
