@@ -85,6 +85,8 @@ pub async fn run(
     let (addresses, host) = (&addresses[..], host.as_str());
     let load = Load { addresses, sources, host, requests, users, rate, connections, seconds };
 
+    // Before the audit log has the drill, so that it also gets its end.
+    let cancel = cancelled_by_ctrl_c()?;
     let rehearsal = async {
         let mut case =
             Case::new(LOAD.name.to_owned(), format!("{rate} requests a minute to {}", app.name));
@@ -96,7 +98,6 @@ pub async fn run(
 
         let what = format!("sending {rate} requests a minute over {connections} connections");
         say_with_time(&what);
-        let cancel = cancelled_by_ctrl_c()?;
         let sent = cancel.run_until_cancelled(tell_while(&what, load.send())).await;
         let answers = sent.ok_or_else(stopped)??;
 
