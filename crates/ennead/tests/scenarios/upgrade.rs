@@ -150,7 +150,13 @@ fn upgrade(lab: &TestLab) {
 /// Fails unless all daemons run, and no process has the binary with this path.
 #[track_caller]
 fn expect_all_to_run_other_than(lab: &TestLab, replaced: &str) {
-    let processes = on_all(PROCESSES, |arguments| lab.place.ennead(arguments));
+    // After a restore, this job runs for half a minute, and ends by itself.
+    let mut processes = String::new();
+    wait_until("no WAL is being rescued", || {
+        processes = on_all(PROCESSES, |arguments| lab.place.ennead(arguments));
+        !processes.contains("backup rescue")
+    });
+
     assert!(DAEMONS.iter().all(|daemon| processes.contains(daemon)), "{processes}");
     assert!(!processes.contains(replaced), "{replaced} still runs:\n{processes}");
 }

@@ -75,7 +75,7 @@ fn write_until(
         std::thread::sleep(Duration::from_millis(500));
     }
 
-    let writes = acknowledged.len();
+    let (writes, longest) = (acknowledged.len(), longest.max(last.elapsed()));
     println!("{address}: {writes} writes, {failed} failed, longest pause {longest:.1?}");
     acknowledged
 }
