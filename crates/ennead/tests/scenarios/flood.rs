@@ -99,8 +99,10 @@ fn attack(lab: &TestLab) {
     expect_no_fence(lab, since);
 
     let journal = format!("journalctl --since @{since} -o cat -u");
-    let ssh = lab.on_ok(&primary, &format!("{journal} ssh | grep -F 203.0.113.5 | tail -n 50"));
-    assert!(ssh.contains("drop connection"), "{ssh}");
+    // sshd logs only a few of the connections that it drops, but the end of each that it took.
+    let ssh = lab.on_ok(&primary, &format!("{journal} ssh | grep -F '203.0.113.5 port'"));
+    let taken = ssh.lines().count();
+    assert!(taken <= 4 * 20, "up to four rounds of 300 idle connections got {taken} places");
     let logged = lab.on_ok(&primary, &format!("{journal} haproxy-public | wc -l"));
     println!("{written} writes; the load balancer has logged {} lines", logged.trim());
 }
