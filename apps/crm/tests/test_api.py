@@ -30,10 +30,11 @@ def test_passwords_cannot_be_guessed_for_long(crm: Crm) -> None:
 
 def test_odd_characters_are_no_server_errors(client: httpx.Client) -> None:
     """Otherwise, anyone could raise an alert."""
-    for email, password in [(r"a\u0000", "x"), (r"\ud800", "x"), ("a", r"\ud800")]:
-        body = f'{{"email": "{email}", "password": "{password}"}}'
+    for email, password in [(r'"a\u0000"', '"x"'), (r'"\ud800"', '"x"'), ('"a"', r'"\ud800"'), ("NaN", "1e999")]:
+        body = f'{{"email": {email}, "password": {password}}}'
         answer = client.post("/api/session", content=body, headers={"Content-Type": "application/json"})
         assert answer.status_code in (401, 422), body
+    assert client.post("/api/session", content=b"\xff").status_code in (400, 422)
     assert client.get("/api/search?q=a%00").status_code == 422
 
 

@@ -3,7 +3,9 @@
 from contextlib import asynccontextmanager
 
 import asyncpg
-from fastapi import FastAPI, Response
+from fastapi import FastAPI, Request, Response
+from fastapi.exceptions import RequestValidationError
+from fastapi.responses import JSONResponse
 from starlette.datastructures import MutableHeaders
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
@@ -52,6 +54,13 @@ for failure in (asyncpg.InterfaceError, asyncpg.PostgresError, OSError):
 # FastAPI tries routes in this order, so the busiest come first.
 for module in (accounts, search, deals, contacts, auth, metrics):
     app.include_router(module.router)
+
+
+@app.exception_handler(RequestValidationError)
+async def invalid(_: Request, error: RequestValidationError) -> Response:
+    """Says what is wrong with a request. FastAPI's own answer repeats the input, and fails if that is not JSON."""
+    detail = [{key: problem[key] for key in ("type", "loc", "msg")} for problem in error.errors()]
+    return JSONResponse({"detail": detail}, 422)
 
 
 @app.get("/healthz", include_in_schema=False)
