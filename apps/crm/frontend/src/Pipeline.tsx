@@ -82,14 +82,14 @@ function Column({ stage, deals, isPart, onOpen }: ColumnProps) {
   const plus = isPart ? "+" : "";
   return (
     <section className="column" aria-label={stage}>
-      <Group justify="space-between" mb="xs" wrap="nowrap">
+      <Stack gap={4} mb="xs">
         <Badge variant="light" color={COLORS[stage]}>
           {stage} · {deals.length + plus}
         </Badge>
-        <Text size="xs" c="dimmed">
+        <Text size="xs" c="dimmed" pl="sm">
           {euros(sum(deals)) + plus}
         </Text>
-      </Group>
+      </Stack>
       <Droppable droppableId={stage}>
         {(zone, { isDraggingOver }) => (
           <Stack ref={zone.innerRef} {...zone.droppableProps} gap={0} className="cards" data-over={isDraggingOver || undefined}>
