@@ -20,7 +20,8 @@ impl Request {
     /// Returns a `GET` request.
     pub fn get(path: &str) -> Result<Self, String> {
         if !path.starts_with('/') {
-            return Err(format!("the path {path} must begin with /"));
+            // It may be the rest of a header that the shell has split, so it is not quoted.
+            return Err("each path must begin with /".to_owned());
         }
         Ok(Self { method: Method::GET, path: path.to_owned(), body: String::new() })
     }
@@ -42,6 +43,9 @@ pub fn parse_requests(text: &str) -> Result<Vec<Request>, String> {
             return Err(format!("line {number} is not like `GET /path` or `POST /path BODY`"));
         };
         let body = words.next().unwrap_or_default().to_owned();
+        if !body.is_empty() && method.is_safe() {
+            return Err(format!("line {number} has a space in its path: write it as %20"));
+        }
         requests.push(Request { method, path: path.to_owned(), body });
     }
 
@@ -88,7 +92,7 @@ mod tests {
         };
         assert_eq!(mix, [Request::get("/a?b=c").unwrap(), write]);
 
-        for wrong in ["GET /\n/a", "GET /\nGET a", "GET /\nget /a"] {
+        for wrong in ["GET /\n/a", "GET /\nGET a", "GET /\nget /a", "GET /\nGET /?q=a b"] {
             assert!(parse_requests(wrong).unwrap_err().starts_with("line 2 "), "{wrong}");
         }
     }

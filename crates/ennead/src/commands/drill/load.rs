@@ -22,13 +22,13 @@ const HEADERS_VARIABLE: &str = "ENNEAD_LOAD_HEADERS";
 
 pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, CommandError> {
     let requests = if let Some(path) = &args.requests {
-        read(path, parse_requests)?
+        read("--requests", path, parse_requests)?
     } else {
         let requests = args.paths.iter().map(|path| Request::get(path));
         requests.collect::<Result<_, _>>().map_err(CommandError::usage)?
     };
     let users = match (&args.headers, environment::read(HEADERS_VARIABLE)) {
-        (Some(path), _) => read(path, parse_users)?,
+        (Some(path), _) => read("--headers", path, parse_users)?,
         (None, Some(text)) => parse_users(&text).map_err(|why| wrong(HEADERS_VARIABLE, &why))?,
         (None, None) => Vec::new(),
     };
@@ -44,9 +44,16 @@ pub(super) async fn run(global: &Global, args: &LoadArgs) -> Result<Exit, Comman
     load::run(global, &options, |outcome| print(outcome, args)).await
 }
 
-fn read<T>(path: &Utf8Path, parse: fn(&str) -> Result<T, String>) -> Result<T, CommandError> {
-    let text = files::read_text(path).or_exit(Exit::Usage)?;
-    let text = text.ok_or_else(|| wrong(path.as_str(), "there is no such file"))?;
+/// Parses an option's file. If there is none, the error leaves out its name, which may be a cookie.
+fn read<T>(
+    option: &str,
+    path: &Utf8Path,
+    parse: fn(&str) -> Result<T, String>,
+) -> Result<T, CommandError> {
+    if !files::exists(path).unwrap_or(false) {
+        return Err(wrong(option, "it takes the name of a file, and there is no such file"));
+    }
+    let text = files::read_text(path).or_exit(Exit::Usage)?.unwrap_or_default();
     parse(&text).map_err(|why| wrong(path.as_str(), &why))
 }
 
