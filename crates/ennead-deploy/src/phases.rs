@@ -318,6 +318,7 @@ impl Phases<'_> {
     /// Moves the routes, and waits until requests reach the applications.
     async fn switch_routes(&self, prepared: &Prepared) -> Result<(), CommandError> {
         if prepared.routes_differ {
+            self.cluster.wait_for_workers(&self.session.spec().fleet, &self.plan.apps).await;
             self.stages.switch(!prepared.to_prune.is_empty()).await?;
         }
         routes::wait_for_requests(self.cluster, &self.plan.apps).await

@@ -25,7 +25,7 @@ pub use tables::{Server, Statistics, serves};
 pub(crate) use web::PODS_PATH;
 pub use web::{
     NO_APPLICATION, PUBLIC_PATH, PUBLIC_SOCKET, PUBLIC_STATUS_PORT, REPORT_MAP, THUMBPRINT_PATH,
-    backends, entries, public_names, route_ports,
+    backends, entries, health_port, public_names, route_ports,
 };
 
 use ennead_model::{ComponentName, components};

@@ -162,7 +162,7 @@ pub fn backends(context: &Context<'_>, route: &Route) -> Vec<SocketAddrV4> {
 }
 
 /// Returns the port on which workers report whether they have a replica of a route's application.
-fn health_port(route: &Route) -> Option<u16> {
+pub fn health_port(route: &Route) -> Option<u16> {
     match route.backends {
         Backends::App(port) => Some(port + 1),
         Backends::NodePort(_) | Backends::Addresses(_) | Backends::Redirect(_) => None,
