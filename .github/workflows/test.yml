@@ -13,6 +13,11 @@ jobs:
   test:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        # All scenarios take longer than one job may, so three jobs share them.
+        share: ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '[0, 1, 2]' || '[0]') }}
     # The lab is tested only on Debian. Its servers need namespaces, loop devices, and a disk that is no overlay.
     container:
       image: debian:13
@@ -32,13 +37,11 @@ jobs:
         if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
         run: |
           echo "To repeat the property tests: PROPTEST_RNG_SEED=$GITHUB_RUN_ID ./test rust"
-          # Without the record of results, everything runs.
-          rm -f crates/ennead/tests/scenarios/results.txt
-          PROPTEST_RNG_SEED="$GITHUB_RUN_ID" ./test --all
+          ./test --list | awk '!/^#/ && NR % 3 == ${{ matrix.share }} { print $1 }' | PROPTEST_RNG_SEED="$GITHUB_RUN_ID" xargs ./test
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
         if: failure()
         with:
-          name: logs
+          name: logs-${{ matrix.share }}
           path: target/test/*.log
 
   # These need the internet, and can fail without a change, so they are not part of ./test.
