@@ -121,8 +121,14 @@ fn freeze_services(lab: &TestLab) {
 }
 
 fn leak_and_crash(lab: &TestLab) {
+    // The CRM holds connections too. A refused one would end the script, and with it the leak.
     let leak = "import os, psycopg, time
-held = [psycopg.connect(os.environ['DIRECT_DATABASE_URL']) for _ in range(32)]
+count = 'SELECT count(*) FROM pg_stat_activity WHERE usename = session_user'
+held = []
+while len(held) < 32:
+    held.append(psycopg.connect(os.environ['DIRECT_DATABASE_URL'], autocommit=True))
+    if held[-1].execute(count).fetchone()[0] >= 37:
+        break
 time.sleep(600)";
     let leak = lab.place.start(&["app", "exec", "crm-agents", "--", "python", "-c", leak]);
     wait_for_status(lab, "of its 40 connections");
