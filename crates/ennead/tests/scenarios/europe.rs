@@ -64,8 +64,11 @@ fn lose(lab: &TestLab, site: &str) {
         lab.power(&lost, "poweron", "running");
         wait_until_all_is_back(lab);
     });
+    spread_replicas(lab);
+}
 
-    // By themselves, the replicas would spread over both workers only after ten minutes.
+/// Gives each site a replica again. By themselves, they would spread only after ten minutes.
+fn spread_replicas(lab: &TestLab) {
     lab.run("app restart visits").succeeds();
 }
 
@@ -90,6 +93,7 @@ fn moves_in_a_partition(lab: &TestLab, others: &str) -> usize {
     });
 
     wait_until_all_is_back(lab);
+    spread_replicas(lab);
     during
 }
 
