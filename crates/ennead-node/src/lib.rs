@@ -46,6 +46,7 @@ mod etcd;
 pub mod guard;
 #[cfg(target_os = "linux")]
 mod haproxy;
+#[cfg(target_os = "linux")]
 pub mod liveness;
 pub mod migration;
 #[cfg(target_os = "linux")]
