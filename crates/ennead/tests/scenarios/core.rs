@@ -77,6 +77,8 @@ pub(super) fn checks() -> Checks {
         fail_an_observer,
     );
 
+    checks.run("the disk of the lab's machine counts as no node's disk", expect_own_disks);
+
     checks.around_drill(
         "the guard fences a primary without power, and no write is lost",
         "power-loss --rto-limit 300",
@@ -121,6 +123,17 @@ fn fail_an_observer(lab: &TestLab) {
     ] {
         assert!(metrics.contains(series), "no {series} in {metrics}");
     }
+}
+
+/// Otherwise, a full disk on a user's machine would raise `DiskFull` for every node.
+fn expect_own_disks(lab: &TestLab) {
+    let read = "curl -sSf --cacert /etc/ennead/ca.pem --cert /etc/prometheus/tls/prometheus.pem \
+                --key /etc/prometheus/tls/prometheus.key https://10.2.0.21:9100/metrics \
+                | grep ^node_filesystem_size_bytes";
+    let disks = lab.on_ok("core-4", read);
+
+    assert!(disks.contains(r#"mountpoint="/""#), "{disks}");
+    assert!(!disks.contains(ennead_components::artifact::DIR), "{disks}");
 }
 
 pub(super) fn deploy(lab: &TestLab) {
