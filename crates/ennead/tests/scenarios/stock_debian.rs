@@ -122,7 +122,11 @@ fn expect_no_drift(lab: &TestLab) {
 }
 
 fn expect_kernel_settings(lab: &TestLab) {
-    lab.on_ok(DATABASE, "grep -x 262144 /proc/sys/net/netfilter/nf_conntrack_max");
+    // 65,536 for each GiB that the kernel leaves of 4 GB. Its own default would be 65,536 in all.
+    let tracked = lab.on_ok(DATABASE, "cat /proc/sys/net/netfilter/nf_conntrack_max");
+    let tracked: u32 = tracked.trim().parse().unwrap();
+    assert!((3 * 65_536..=4 * 65_536).contains(&tracked), "{tracked} connections can be tracked");
+
     lab.on_ok(DATABASE, "grep -F '[madvise]' /sys/kernel/mm/transparent_hugepage/enabled");
     lab.on_ok(
         DATABASE,
