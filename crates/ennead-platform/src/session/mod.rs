@@ -58,7 +58,7 @@ pub use spec::{Checked, check_spec, cloud_access};
 use tokio_util::sync::CancellationToken;
 pub use vault::{OperatorVault, certificate_findings, vault_error};
 
-use crate::progress::WalkView;
+use crate::progress::{WalkView, tell_while};
 use crate::{Global, paths};
 
 /// The port of SSH on every node.
@@ -394,7 +394,9 @@ impl Session {
             let facts = self.pool.observe(&node).await;
             (node, facts)
         });
-        let facts: Vec<_> = facts.buffer_unordered(self.nodes_at_once()).collect().await;
+        // Overloaded nodes answer late, and a lab asks only a few at a time.
+        let asking = facts.buffer_unordered(self.nodes_at_once()).collect();
+        let facts: Vec<_> = tell_while("checking the nodes", asking).await;
         inventory.nodes.extend(facts);
         self.remember_shares(&inventory);
         inventory
