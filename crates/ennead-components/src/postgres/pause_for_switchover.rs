@@ -30,11 +30,29 @@ const CONNECT_MAX: Duration = Duration::from_secs(2);
 /// How long open transactions may take to end.
 const OPEN_MAX: Duration = Duration::from_millis(3500);
 
-/// Runs `work` while the clients wait. A pooler that does not answer in time is not waited for.
+/// The poolers that hold their clients. They go on when this is dropped, or after 20 seconds.
+#[derive(Debug, Default)]
+pub struct HeldClients {
+    connections: Vec<TlsStream<TcpStream>>,
+}
+
+/// Runs `work` while the clients wait.
 pub(super) async fn holding_clients<T>(
     host: &dyn Host,
     work: impl Future<Output = T>,
 ) -> Result<T, ComponentError> {
+    // Shortens the checkpoint of the shutdown, for which clients wait. It may fail.
+    host.run(&query("CHECKPOINT")).await?;
+
+    let _held = hold_clients(host).await?;
+    Ok(work.await)
+}
+
+/// Makes the clients of all workers wait. A pooler that does not answer in time is not waited for.
+///
+/// # Errors
+/// If Patroni's settings or certificate cannot be read, as on a node without a database.
+pub async fn hold_clients(host: &dyn Host) -> Result<HeldClients, ComponentError> {
     let config = host.read(CONFIG_PATH.into()).await?.unwrap_or_default();
     let workers = workers(&String::from_utf8_lossy(&config));
     let tls = connector().map_err(|error| {
@@ -42,16 +60,17 @@ pub(super) async fn holding_clients<T>(
         failure(format!("cannot use Patroni's certificate: {why}; run `ennead up`"))
     })?;
 
-    // Shortens the checkpoint of the shutdown, for which clients wait. It may fail.
-    host.run(&query("CHECKPOINT")).await?;
-
-    let held = join_all(workers.iter().map(|worker| hold(&tls, *worker))).await;
-    for (worker, connection) in workers.iter().zip(&held) {
-        if let Err(error) = connection {
-            tracing::warn!("the pooler on {worker} does not hold its clients: {error}");
+    let mut held = HeldClients::default();
+    let answers = join_all(workers.iter().map(|worker| hold(&tls, *worker))).await;
+    for (worker, answer) in workers.iter().zip(answers) {
+        match answer {
+            Ok(connection) => held.connections.push(connection),
+            Err(error) => {
+                tracing::warn!("the pooler on {worker} does not hold its clients: {error}");
+            }
         }
     }
-    Ok(work.await)
+    Ok(held)
 }
 
 /// Returns the addresses from which Patroni's settings let a pooler log in.

@@ -3,7 +3,7 @@
 use ennead_guard::IntentId;
 use ennead_model::NodeName;
 
-use super::switchover::Reason;
+use super::switchover_request::Reason;
 
 /// The names of all keys of one scope.
 #[derive(Debug, Clone, PartialEq, Eq)]

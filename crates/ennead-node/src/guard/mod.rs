@@ -54,6 +54,7 @@ mod run;
 mod status;
 mod store;
 mod switchover;
+mod switchover_request;
 mod tasks;
 #[cfg(test)]
 pub(crate) mod testing;

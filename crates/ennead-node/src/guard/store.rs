@@ -10,7 +10,7 @@ use ennead_model::NodeName;
 use super::cluster::{self, Elected, Reading};
 use super::keys::KeyNames;
 use super::reaction::{PendingReaction, REACTION_S};
-use super::switchover::Reason;
+use super::switchover_request::Reason;
 use crate::etcd::{Compare, Etcd, EtcdError, Keys, Kv, Part, Txn, TxnAnswer};
 
 /// The guards' access to etcd.

@@ -10,31 +10,40 @@
 //! Source: Patroni 4.0, `ha.py`, `process_manual_failover_from_leader`. The primary checks that a
 //! synchronous replica is ready before it stops, and otherwise only drops the request.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_guard::heartbeat::Room;
-use ennead_guard::timing::FENCES_WINDOW_MS;
-use ennead_host::clock::pause_for;
+use ennead_host::clock::{pause_for, wait_until};
 use ennead_model::NodeName;
 
-use super::store::Store;
+use super::switchover_request::{Reason, Request, has_moved, is_pending};
 use super::tasks::Tasks;
-use crate::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn};
 
-/// How often a primary may step down in vain.
-const TRIES_MAX: usize = 3;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Looks in a row at which the primary's disk must be full. If all disks fill alike, the replicas
 /// have said so by then.
 const FULL_LOOKS: u32 = 7;
+/// How long clients wait for Patroni to handle a request.
+const HANDLED_MAX: Duration = Duration::from_secs(14);
+const HANDLED_PAUSE: Duration = Duration::from_millis(250);
+/// How long the poolers' routes need for the two checks that drop a former primary. It may go on
+/// answering logins for longer, because its shutdown waits for replicas that are cut off.
+const ROUTES_LAG: Duration = Duration::from_millis(1250);
+/// How long a guard without a database leaves the request to those that can hold clients.
+const WITNESS_WAITS_MS: u64 = 20_000;
+/// Patroni may drop one request after the other while the primary serves. Clients wait only for the
+/// first ones.
+const HOLDS_MAX: u32 = 2;
+/// After this long without an attempt, the next one belongs to a new fault.
+const QUIET_MS: u64 = 60_000;
 
-/// Why a primary is asked to hand over.
-#[derive(Clone, Copy)]
-pub(super) enum Reason {
-    BadNetwork,
-    FullDisk,
+/// What this guard has done about the current fault.
+#[derive(Default)]
+struct Attempts {
+    first_ms: u64,
+    last_ms: Option<u64>,
+    holds: u32,
 }
 
 /// Watches the primary's network and disk. Never returns.
@@ -44,6 +53,7 @@ pub(super) async fn watch(tasks: Arc<Tasks>) {
 
 async fn watch_disk(tasks: &Tasks) {
     let mut looks = 0;
+    let mut attempts = Attempts::default();
     loop {
         pause_for(INTERVAL).await;
         let with = |room| tasks.heartbeats().with_room(tasks.now_ms(), room);
@@ -63,31 +73,16 @@ async fn watch_disk(tasks: &Tasks) {
         let can_move = ready > seen.sync.quorum as usize && seen.sync.standbys.is_subset(&plenty);
         let may_move = can_move && !seen.paused && !seen.maintenance;
         if full.contains(&primary) && may_move && !has_moved(&tasks.store, &primary).await {
-            ask(tasks, &primary, Reason::FullDisk).await;
+            ask(tasks, &primary, Reason::FullDisk, &mut attempts).await;
         }
     }
-}
-
-/// Returns whether another primary was asked to hand over in the last ten minutes, for whichever
-/// reason. A request would start those again, and a disk stays full.
-async fn has_moved(store: &Store, primary: &NodeName) -> bool {
-    let keys = [Reason::BadNetwork, Reason::FullDisk].map(|reason| store.keys.switched(reason));
-    let read = Txn::reading(keys.map(|key| Part::Range(Keys::One(key))).into());
-    let Ok(answer) = store.etcd.txn(&read).await else { return true };
-
-    let earlier = [0, 1].map(|part| asked_earlier(answer.one(part).ok().flatten()));
-    earlier.into_iter().flatten().any(|(asked, _)| asked != *primary)
-}
-
-/// Reads a key `switched`: the primary that was asked, and the leader keys that it had then.
-fn asked_earlier(switched: Option<&Kv>) -> Option<(NodeName, BTreeSet<u64>)> {
-    serde_json::from_str(&switched?.value()?).ok()
 }
 
 async fn watch_network(tasks: &Tasks) {
     // The primary, if its network has been bad since it got that role. So one that a person has put
     // on an unreliable node stays there until the next fault.
     let mut affected = None;
+    let mut attempts = Attempts::default();
     loop {
         pause_for(INTERVAL).await;
         let bad = tasks.heartbeats().bad_networks();
@@ -116,59 +111,69 @@ async fn watch_network(tasks: &Tasks) {
             continue;
         }
 
-        ask(tasks, &primary, Reason::BadNetwork).await;
+        ask(tasks, &primary, Reason::BadNetwork, &mut attempts).await;
     }
 }
 
-async fn ask(tasks: &Tasks, primary: &NodeName, reason: Reason) {
-    let why = match reason {
-        Reason::BadNetwork => "its network is bad",
-        Reason::FullDisk => "its disk is full",
+async fn ask(tasks: &Tasks, primary: &NodeName, reason: Reason, attempts: &mut Attempts) {
+    let now_ms = tasks.now_ms();
+    if attempts.last_ms.is_none_or(|last_ms| now_ms - last_ms > QUIET_MS) {
+        *attempts = Attempts { first_ms: now_ms, ..Attempts::default() };
+    }
+    attempts.last_ms = Some(now_ms);
+
+    // Poolers obey only Patroni's certificate.
+    let can_hold = tasks.config.databases.contains_key(&tasks.config.node);
+    if !can_hold && now_ms - attempts.first_ms < WITNESS_WAITS_MS {
+        return;
+    }
+
+    let request = match Request::prepare(&tasks.store, primary, reason).await {
+        Ok(Some(request)) => request,
+        Ok(None) => return,
+        Err(error) => return tracing::warn!(%primary, %error, "could not request a switchover"),
     };
-    match request(&tasks.store, primary, reason).await {
-        Ok(true) => tracing::info!(%primary, "{why}: requested a switchover"),
+    if !can_hold || !request.is_allowed || attempts.holds == HOLDS_MAX {
+        return send(tasks, request, primary, reason).await;
+    }
+
+    // If one login reaches PostgreSQL while it shuts down, PgBouncer disconnects all clients of
+    // that database until there is a new primary. So the poolers pause first.
+    attempts.holds += 1;
+    let held = tasks.world.hold_clients().await;
+    if let Err(error) = &held {
+        tracing::warn!(%error, "the poolers do not hold their clients for the switchover");
+    }
+
+    // That may have taken seconds.
+    let reading = tasks.store.read_cluster().await;
+    if !reading.is_ok_and(|it| it.seen.paused || it.seen.maintenance) {
+        send(tasks, request, primary, reason).await;
+    }
+
+    // Also if another guard has asked first: a pooler goes on as soon as one of them lets go.
+    wait_until_handled(tasks).await;
+    drop(held);
+}
+
+async fn send(tasks: &Tasks, request: Request, primary: &NodeName, reason: Reason) {
+    match request.send(&tasks.store).await {
+        Ok(true) => tracing::info!(%primary, "{reason}: requested a switchover"),
         Ok(false) => {}
         Err(error) => tracing::warn!(%primary, %error, "could not request a switchover"),
     }
 }
 
-/// Asks the primary to hand over, unless one has recently done so for this reason. Returns whether
-/// it asked.
-pub(super) async fn request(
-    store: &Store,
-    primary: &NodeName,
-    reason: Reason,
-) -> Result<bool, EtcdError> {
-    let (etcd, keys) = (&store.etcd, &store.keys);
-    let read = [keys.patroni_leader(), keys.switched(reason), keys.failover()]
-        .map(|key| Part::Range(Keys::One(key)));
-    let answer = etcd.txn(&Txn::reading(read.into())).await?;
-    let (Ok(Some(leader)), Ok(switched)) = (answer.one(0), answer.one(1)) else { return Ok(false) };
-    // Patroni empties a request that it has handled, and keeps the key.
-    let last = answer.one(2).ok().flatten();
-    let is_pending = last.and_then(Kv::value).is_some_and(|it| it != "{}");
-    if is_pending || leader.value().as_deref() != Some(primary.as_str()) {
-        return Ok(false);
+async fn wait_until_handled(tasks: &Tasks) {
+    let handled = wait_until(HANDLED_MAX, HANDLED_PAUSE, || async {
+        match is_pending(&tasks.store).await {
+            Ok(false) => Ok(()),
+            Ok(true) => Err("Patroni has not handled the request".to_owned()),
+            Err(error) => Err(error.to_string()),
+        }
+    });
+    match handled.await {
+        Ok(()) => pause_for(ROUTES_LAG).await,
+        Err(error) => tracing::warn!(%error, "clients stop waiting for the switchover"),
     }
-
-    // If its questions to the replicas are lost, the primary drops the request, or steps down and
-    // then takes a new key itself. Either way it has not moved, and is asked again.
-    let created = leader.create_revision.count();
-    let (asked, mut tries) = asked_earlier(switched).unwrap_or((primary.clone(), BTreeSet::new()));
-    tries.insert(created);
-    let may_ask = asked == *primary && tries.len() <= TRIES_MAX;
-    let value = serde_json::json!([asked, tries]).to_string();
-
-    let (lease, _) = etcd.grant(FENCES_WINDOW_MS / 1_000).await?;
-    let mut then = vec![Part::Put { key: keys.switched(reason), value, lease: Some(lease.0) }];
-    if may_ask {
-        // No candidate: Patroni would promote it even if it lacked commits.
-        let value = serde_json::json!({ "leader": primary }).to_string();
-        then.push(Part::Put { key: keys.failover(), value, lease: None });
-    }
-    let compare = vec![
-        Compare::CreatedAt(keys.patroni_leader(), created),
-        Compare::WrittenAt(keys.failover(), last.map_or(0, |it| it.mod_revision.count())),
-    ];
-    Ok(etcd.txn(&Txn { compare, then, otherwise: Vec::new() }).await?.succeeded && may_ask)
 }

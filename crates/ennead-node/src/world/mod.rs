@@ -14,6 +14,7 @@ use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::kubernetes::client::ApiError;
 use ennead_components::kubernetes::objects::Objects;
+use ennead_components::postgres::HeldClients;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{Command, HostError, Output};
@@ -83,6 +84,10 @@ pub(crate) trait Network {
     /// Returns the services of Kubernetes and their endpoints, within six seconds. `login` is a
     /// worker's certificate and its key.
     async fn list_services(&self, login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError>;
+
+    /// Makes the workers' poolers hold their clients, within four seconds. Only a node with a
+    /// database may do that.
+    async fn hold_clients(&self) -> Result<HeldClients, String>;
 
     /// Reads the cloud's token, or says why it cannot be used and what to do.
     async fn cloud_token(&self, path: &Utf8Path) -> Result<SecretString, String>;

@@ -9,6 +9,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::kubernetes;
 use ennead_components::kubernetes::client::ApiError;
 use ennead_components::kubernetes::objects::{Kind, List, Objects};
+use ennead_components::postgres::{self, HeldClients};
 use ennead_database::Disk;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
@@ -150,6 +151,10 @@ impl Network for RealWorld {
         )?;
         let endpoint_slices = Objects::of_kind(Kind::EndpointSlice, &slices.items).endpoint_slices;
         Ok(Objects { endpoint_slices, ..Objects::of_kind(Kind::Service, &services.items) })
+    }
+
+    async fn hold_clients(&self) -> Result<HeldClients, String> {
+        postgres::hold_clients(&LocalHost::new("this node")).await.map_err(|error| chain(&error))
     }
 
     async fn cloud_token(&self, path: &Utf8Path) -> Result<SecretString, String> {

@@ -10,7 +10,7 @@ use super::checks::Checks;
 use super::core::deploy;
 use super::home::{AWAY, are_at_home, begin};
 use super::lab::{TestLab, wait_until};
-use crate::support::command_output;
+use crate::support::{Answer, command_output};
 
 /// The load balancers of the home site. Both run the database.
 const NEAR: [&str; 2] = ["crm-ctrl-ash-1", "crm-ctrl-ash-2"];
@@ -30,7 +30,6 @@ pub(super) fn checks() -> Checks {
         ("the primary's private side flaps", "gray-failure --app visits --fault flapping"),
         ("the holder's HAProxy is frozen", "gray-failure --app visits --fault frozen-haproxy"),
         ("the primary's private side is cut", "gray-failure --app visits --fault private-cut"),
-        ("the primary's public side is cut", "gray-failure --app visits --fault public-cut"),
         ("the primary hears no other server", "gray-failure --app visits --fault one-way"),
         ("the primary loses packets", "gray-failure --app visits --fault loss"),
         ("the primary's disk stalls", "gray-failure --app visits --fault stalled-disk"),
@@ -40,6 +39,9 @@ pub(super) fn checks() -> Checks {
             assert!(!drill().out.contains("no alert"), "no alert has named the server");
         });
     }
+
+    let public_cut = "gray-failure --app visits --fault public-cut";
+    checks.around_drill("the primary's public side is cut", public_cut, move_with_pooled_clients);
 
     checks.run("a cut-off spare load balancer takes no address", |lab| {
         let [holder, spare] = primary_on_holder(lab);
@@ -80,6 +82,22 @@ pub(super) fn checks() -> Checks {
     });
 
     checks
+}
+
+/// The guards move the primary, whose shutdown is slow: it waits for the replica that is cut off.
+fn move_with_pooled_clients(lab: &TestLab, drill: &dyn Fn() -> Answer) {
+    wait_until("the primaries are at home", || are_at_home(lab));
+    // Earlier checks have used up their one switchover.
+    lab.on_ok(AWAY, "ennead node guard --forget-acts");
+    let since = jiff::Timestamp::now().as_second();
+    let log = |node, unit| lab.on_ok(node, &format!("journalctl --unit {unit} --since @{since}"));
+
+    assert!(!drill().out.contains("no alert"), "no alert has named the server");
+
+    let guards = [NEAR[0], NEAR[1], AWAY].map(|node| log(node, "ennead-guard")).concat();
+    assert!(guards.contains("requested a switchover"), "{guards}");
+    let pooler = log("crm-app-ash-1", "ennead-pooler");
+    assert!(!pooler.contains("shutting down"), "a login has reached the old primary:\n{pooler}");
 }
 
 /// Expects that the far site refuses connections between a fault and its repair.

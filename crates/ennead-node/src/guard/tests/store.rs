@@ -10,7 +10,7 @@ use ennead_model::NodeName;
 
 use super::super::cluster::Elected;
 use super::super::store::Store;
-use super::super::switchover::{Reason, request};
+use super::super::switchover_request::{Reason, Request};
 use super::super::testing::closed_port;
 use super::server::{PATIENCE, Server, put};
 use crate::etcd::{EtcdError, Keys, Part, Renewal, Txn};
@@ -203,7 +203,11 @@ async fn a_flood_that_follows_the_primary_causes_one_switchover() {
     let server = Server::start().await;
     let store = server.store("g1");
     let ask = async |primary: &str| {
-        request(&store, &NodeName::new(primary).unwrap(), Reason::BadNetwork).await.unwrap()
+        let primary = NodeName::new(primary).unwrap();
+        match Request::prepare(&store, &primary, Reason::BadNetwork).await.unwrap() {
+            Some(request) => request.send(&store).await.unwrap(),
+            None => false,
+        }
     };
     let delete = async |key| {
         let txn = Txn { then: vec![Part::Delete(Keys::One(key))], ..Txn::default() };

@@ -10,6 +10,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::bypass;
 use ennead_components::kubernetes::client::ApiError;
 use ennead_components::kubernetes::objects::Objects;
+use ennead_components::postgres::HeldClients;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::clock::{pause_for, timeout};
@@ -231,6 +232,13 @@ impl Network for NodeWorld {
             pause_for(Duration::from_secs(1)).await;
         }
         Ok(self.state().list_services())
+    }
+
+    /// There are no poolers here, but the request of a switchover waits for them.
+    async fn hold_clients(&self) -> Result<HeldClients, String> {
+        self.state().holds += 1;
+        pause_for(Duration::from_millis(500)).await;
+        Ok(HeldClients::default())
     }
 
     async fn cloud_token(&self, path: &Utf8Path) -> Result<SecretString, String> {

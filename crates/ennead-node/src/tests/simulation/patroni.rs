@@ -42,6 +42,8 @@ pub(super) struct Cluster {
     last_write: u64,
     /// What must never happen, and has.
     pub(super) violations: Vec<String>,
+    /// Whether the primary refuses every switchover, as if no replica answered.
+    pub(super) drops_requests: bool,
     /// `/service/SCOPE/`
     prefix: String,
 }
@@ -56,6 +58,7 @@ impl Cluster {
             acknowledged: Vec::new(),
             last_write: 0,
             violations: Vec::new(),
+            drops_requests: false,
             prefix: format!("/service/{}/", layout.spec.fleet.platform),
         }
     }
@@ -225,7 +228,9 @@ impl State {
         let failover = self.key("failover");
         if self.etcd.get(&failover).is_some_and(|request| request != "{}") {
             self.etcd.put(&failover, "{}", None);
-            if replicas.iter().any(|it| self.is_prompt(primary, Way::Private(*it))) {
+            let has_successor =
+                replicas.iter().any(|it| self.is_prompt(primary, Way::Private(*it)));
+            if has_successor && !self.database.drops_requests {
                 self.demote(primary, "it was asked to hand over");
                 self.member(primary).abstains_until = self.now + ABSTENTION;
                 let leader = self.key("leader");

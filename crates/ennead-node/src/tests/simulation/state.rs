@@ -73,6 +73,8 @@ pub(super) struct State {
     pub(super) visitors: visitors::Visitors,
     /// When an address or the primary has moved.
     pub(super) moves: Vec<Duration>,
+    /// How often a guard has made the poolers hold their clients.
+    pub(super) holds: usize,
     pub(super) timeline: Vec<String>,
     ticks: u32,
 }
@@ -100,6 +102,7 @@ impl State {
             cloud: cloud::Cloud::new(layout),
             visitors: visitors::Visitors::default(),
             moves: Vec::new(),
+            holds: 0,
             timeline: Vec::new(),
             ticks: 0,
         }

@@ -37,6 +37,27 @@ async fn a_primary_that_gets_only_small_packets_hands_over() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn clients_wait_only_for_the_first_requests_that_patroni_drops() {
+    let mut platform = Simulation::of_preset("default").await;
+    let primary = platform.state().primary().unwrap();
+
+    platform.state().database.drops_requests = true;
+    platform.cause(primary, Fault::PublicCut);
+    platform.run_for(seconds(45)).await;
+    let holds = platform.state().holds;
+    platform.expect(holds > 0, "the poolers have held their clients");
+
+    platform.run_for(seconds(60)).await;
+    let has_stopped = platform.state().holds == holds;
+    platform.expect(has_stopped, "clients are not held again");
+
+    platform.state().database.drops_requests = false;
+    platform.run_for(seconds(15)).await;
+    let has_moved = platform.state().primary().is_some_and(|it| it != primary);
+    platform.expect(has_moved, "another member is the primary");
+}
+
+#[tokio::test(start_paused = true)]
 async fn nothing_moves_if_large_packets_are_lost_everywhere_or_between_the_sites() {
     for is_everywhere in [true, false] {
         let mut platform = Simulation::of_preset("default").await;
