@@ -17,6 +17,9 @@ StandardOutput=append:/root/received
 [Install]
 WantedBy=multi-user.target
 ";
+/// Prints the whole messages that a receiver has got. A power cut leaves zeros in place of the last
+/// ones, and `grep` would then take the file for binary and print nothing.
+const READ: &str = r"tr '\0' '\n' < /root/received | grep '^{.*}$' || true";
 
 /// The node whose service stops, and whose disk fills.
 const NODE: &str = "crm-svc-hil-1";
@@ -92,7 +95,7 @@ pub(super) fn expect_each_once(lab: &TestLab, lost: &str) {
 fn count(lab: &TestLab, at: &[(&str, &str)], since: jiff::Timestamp, status: &str) -> [usize; 3] {
     let mut alerts = Vec::new();
     for (node, _) in at {
-        for line in lab.on_ok(node, "grep '^{' /root/received || true").lines() {
+        for line in lab.on_ok(node, READ).lines() {
             let message: Value = serde_json::from_str(line).unwrap();
             alerts.extend_from_slice(message["alerts"].as_array().unwrap());
         }
