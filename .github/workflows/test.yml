@@ -20,11 +20,12 @@ jobs:
         share: ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '[0, 1, 2]' || '[0]') }}
     # The lab is tested only on Debian. Its servers need namespaces, loop devices, and a disk that is no overlay.
     container:
-      image: debian:13
+      # Debian 13 with the Python that the CRM needs.
+      image: python:3.15-slim-trixie
       options: --privileged --cgroupns=host --volume /dev:/dev --volume /var/cache --volume /var/lib/containers --volume /var/tmp
     steps:
       # Without git, the next step would download only the files.
-      - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
+      - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git openjdk-25-jdk-headless
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
         with:
           persist-credentials: false
@@ -55,7 +56,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           cache: false
       - name: Crates
         run: rustup toolchain install && scripts/tool cargo-deny 0.19.0 --locked check advisories

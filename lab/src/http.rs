@@ -140,7 +140,7 @@ impl Handler {
                 let request = Request {
                     method,
                     path: path.to_owned(),
-                    query: query.map(|Query(pairs)| pairs).unwrap_or_default(),
+                    query: query.map_or_default(|Query(pairs)| pairs),
                     body: body.to_vec(),
                     root: format!("{}{API_ROOT}", self.base),
                 };

@@ -75,8 +75,7 @@ mod tests {
 
     #[tokio::test]
     async fn it_downloads_from_its_hosts_and_does_nothing_else() {
-        // Fails only if the provider is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
 
         let site = || Router::new().route("/a.deb", axum::routing::any(async || "package"));
         let (debian, other) = (serve(site()).await, serve(site()).await);

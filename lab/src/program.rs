@@ -30,8 +30,7 @@ struct Cli {
 pub(crate) async fn run_program() -> ExitCode {
     let cli = Cli::parse();
     tracing_subscriber::fmt().with_writer(std::io::stderr).with_env_filter("warn").init();
-    // Fails only if a provider is already installed, which would be the same one.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
 
     match start(&cli).await {
         Ok(exit) => exit.into(),

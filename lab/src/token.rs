@@ -3,7 +3,7 @@
 use std::fmt;
 
 use ennead_model::sha256_hex;
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::distr::Alphanumeric;
 
 /// Length of a token in characters. Source: the cloud's own tokens.

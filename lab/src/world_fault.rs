@@ -193,7 +193,7 @@ impl WorldFault {
 
     /// Returns the ids of the affected servers. For a fault between servers, these are the senders.
     pub fn servers(&self, state: &State) -> Vec<u64> {
-        self.selections().first().map(|first| ids(first, state)).unwrap_or_default()
+        self.selections().first().map_or_default(|first| ids(first, state))
     }
 
     /// Returns the faults for the servers that currently exist.

@@ -35,7 +35,7 @@ class Database:
                     )
                 cursor = self._connection.execute(statement, values)
                 return cursor.fetchall() if cursor.description else []
-            except (psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction):
+            except psycopg.OperationalError, psycopg.errors.ReadOnlySqlTransaction:
                 if self._connection is not None:
                     self._connection.close()
                     self._connection = None

@@ -62,5 +62,5 @@ def reason(refusal: httpx.Response) -> str:
         return "is LLM_API_KEY right?"
     try:
         return refusal.json()["error"]["message"][:300]
-    except (ValueError, LookupError, TypeError):
+    except ValueError, LookupError, TypeError:
         return "are LLM_URL and LLM_MODEL right?"

@@ -1,4 +1,4 @@
-FROM node:22 AS build
+FROM node:26 AS build
 WORKDIR /src
 COPY package.json package-lock.json .npmrc ./
 RUN npm ci --no-audit --no-fund

@@ -24,7 +24,7 @@ pub(crate) fn script(path: &str, content: impl Into<String>) -> NodeAction {
 /// each boot, before the unit `before`.
 pub(crate) fn boot_script(to: &mut Declaration, name: &str, content: &str, before: Option<&str>) {
     let (path, service) = (format!("/etc/ennead/{name}"), format!("ennead-{name}.service"));
-    let before = before.map(|unit| format!("[Unit]\nBefore={unit}\n\n")).unwrap_or_default();
+    let before = before.map_or_default(|unit| format!("[Unit]\nBefore={unit}\n\n"));
     let settings = format!(
         "# Written by ennead.\n{before}[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart={path}\n\n\
          [Install]\nWantedBy=multi-user.target\n"

@@ -12,7 +12,7 @@ pub use ennead_model::order::ARTIFACTS as DIR;
 #[derive(Debug, Clone, Copy)]
 pub struct Artifact {
     /// Name, version, compiler and, if ennead changed the build, a revision: for example
-    /// `kube-1.36.8-go1.26.8-2`. Also the name of its directory, whose content never changes.
+    /// `kube-1.36.8-go1.27.5-2`. Also the name of its directory, whose content never changes.
     pub id: &'static str,
     /// What the build or download needs, and how long it takes or how large it is. The operator
     /// sees this before it starts.
@@ -23,7 +23,7 @@ pub struct Artifact {
 
 /// The Kubernetes binaries.
 pub const KUBE: Artifact = Artifact {
-    id: "kube-1.36.8-go1.26.8",
+    id: "kube-1.36.8-go1.27.5",
     needs: "Go 1.21 or newer, once, about ten minutes",
     sources: &[
         ("make", include_str!("../../../third-party/kubernetes/make")),
@@ -49,7 +49,7 @@ pub const K3S: Artifact = Artifact {
 
 /// `VictoriaLogs`, a single binary.
 pub const LOGS: Artifact = Artifact {
-    id: "logs-1.52.2-go1.26.8",
+    id: "logs-1.52.5-go1.27.5",
     needs: "Go 1.21 or newer, once, about two minutes",
     sources: &[
         ("make", include_str!("../../../third-party/logs/make")),

@@ -118,7 +118,7 @@ impl Job {
         let (mut before, mut unchanged) = (Reading::default(), 0);
         loop {
             pause_for(self.pause).await;
-            let answer = host.run_ok(&look).await.map(|it| it.stdout).unwrap_or_default();
+            let answer = host.run_ok(&look).await.map_or_default(|it| it.stdout);
             let seen: Vec<Process> = serde_json::from_slice(&answer).unwrap_or_default();
 
             let reading = Reading::of(&seen);

@@ -76,7 +76,7 @@ impl Panel {
     }
 
     fn last(&self, series: &Series) -> String {
-        series.points.last().map(|(_, value)| self.text(*value)).unwrap_or_default()
+        series.points.last().map_or_default(|(_, value)| self.text(*value))
     }
 
     fn tone(&self, series: &Series) -> &'static str {

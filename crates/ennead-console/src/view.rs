@@ -91,7 +91,7 @@ impl Repository {
     /// Returns when the first backup was finished.
     pub fn from(&self) -> String {
         let first = self.backups.first().and_then(|first| Timestamp::from_second(*first).ok());
-        first.map(|first| first.strftime("%Y-%m-%d %H:%M UTC").to_string()).unwrap_or_default()
+        first.map_or_default(|first| first.strftime("%Y-%m-%d %H:%M UTC").to_string())
     }
 }
 

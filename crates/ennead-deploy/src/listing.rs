@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use ennead_components::kubernetes::apps::Origin;
+use ennead_components::kubernetes::objects::timestamp;
 use ennead_model::App;
 use ennead_platform::session::Session;
 use ennead_spec::Spec;
@@ -81,12 +82,12 @@ pub fn listed(app: &App, objects: &Objects, traffic: Option<&Traffic>) -> Listed
     Listed {
         app: name.to_owned(),
         version: workload.and_then(Workload::version).map(str::to_owned),
-        origin: workload.map(Workload::origin).unwrap_or_default(),
+        origin: workload.map_or_default(Workload::origin),
         ready: deployment.map_or(0, |it| it.ready().into()),
         replicas: deployment.map_or(0, |it| it.wanted().into()),
         finishing: pods.clone().filter(|pod| pod.seconds_to_finish().is_some()).count(),
         schedule: app.schedule.clone(),
-        last_success: last_success.map(|time| for_people(time.0)),
+        last_success: last_success.map(|time| for_people(timestamp(time))),
         last_run: last_run(name, objects),
         nodes: pods.map(|pod| pod.node().to_owned()).collect(),
         traffic: app.route.as_ref().and(traffic.copied()),

@@ -168,7 +168,7 @@ impl<'a> Preview<'a> {
         };
 
         let stored = Settings::find(&self.running, &app.name);
-        let changed = stored.map(|stored| changes(&stored, wanted)).unwrap_or_default();
+        let changed = stored.map_or_default(|stored| changes(&stored, wanted));
         if changed.is_empty() {
             return Row::new('~', &app.name, action);
         }

@@ -58,7 +58,7 @@ pub async fn push(session: &Session, app: &App, image: &str) -> Result<String, C
 
 /// Returns the name that [`push`] would return; empty if this machine has never exported the image.
 pub(crate) fn known_name(app: &AppName, image: &str) -> String {
-    recall(image).map(|manifest: Manifest| name(app, &manifest.digest())).unwrap_or_default()
+    recall(image).map_or_default(|manifest: Manifest| name(app, &manifest.digest()))
 }
 
 /// Returns the name under which workers pull an image.

@@ -164,7 +164,7 @@ pub(super) fn of_job(objects: &Objects) -> Rollout {
 
     let runs = || Wait {
         state: PodState::Runs { probe: Vec::new() },
-        pod: objects.pods.first().map(|pod| pod.name().to_owned()).unwrap_or_default(),
+        pod: objects.pods.first().map_or_default(|pod| pod.name().to_owned()),
         ..Wait::of("its command is still running")
     };
     Rollout::Waits(objects.pods.iter().find_map(unready).unwrap_or_else(runs))

@@ -122,7 +122,7 @@ impl Status {
 impl Faults {
     /// Returns the faults in a status file; none if it is malformed or stale.
     pub fn in_file(file: &[u8], now: Timestamp) -> Self {
-        Status::if_fresh(file, now).map(|status| status.faults).unwrap_or_default()
+        Status::if_fresh(file, now).map_or_default(|status| status.faults)
     }
 }
 

@@ -25,7 +25,7 @@ impl Call {
     /// Returns the end of an error message: the correlation ID, and the number of attempts if there
     /// were several.
     fn trace(&self) -> String {
-        let correlation = self.correlation.as_ref().map(|id| format!(", {id}")).unwrap_or_default();
+        let correlation = self.correlation.as_ref().map_or_default(|id| format!(", {id}"));
         let tries =
             if self.tries > 1 { format!(", after {} tries", self.tries) } else { String::new() };
         correlation + &tries

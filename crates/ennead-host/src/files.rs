@@ -47,7 +47,7 @@ pub async fn sha256(path: &Utf8Path) -> Result<String, HostError> {
             let length = chunk.len();
             file.consume(length);
         }
-        Ok(format!("{:x}", digest.finalize()))
+        Ok(ennead_model::digest::hex(&digest.finalize()))
     };
     hash.await.map_err(failed(THIS_MACHINE, "read", path))
 }

@@ -25,6 +25,7 @@ pub mod ssh;
 pub mod store;
 mod streams;
 pub mod terminal;
+pub mod tls;
 
 pub use agent::Agent;
 pub use causes::{gist, one_line, with_causes};

@@ -197,8 +197,7 @@ async fn request(
     ca: &Utf8PathBuf,
     identity: Option<&(Utf8PathBuf, Utf8PathBuf)>,
 ) -> Result<(u16, String), String> {
-    // This fails only if the provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
 
     let read = async |path: &Utf8PathBuf| match host.read(path).await {
         Ok(Some(bytes)) => Ok(bytes),

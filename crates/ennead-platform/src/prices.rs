@@ -67,8 +67,7 @@ mod tests {
 
     #[tokio::test]
     async fn prices_from_the_lab_are_read_like_the_clouds() {
-        // It fails only if the provider is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
         let lab = ennead_lab::lab_in_memory().await.unwrap();
         let token = secrecy::SecretString::from(lab.token.text().to_owned());
         let client = Client::new(&lab.endpoint, &token, RetryPolicy::default()).unwrap();

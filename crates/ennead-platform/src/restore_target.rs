@@ -73,7 +73,8 @@ pub async fn target(
 
 /// Parses a time. It is in UTC unless it has an offset.
 pub fn parse_time(text: &str, now: Timestamp) -> Result<Timestamp, CommandError> {
-    let in_utc = |time: DateTime| time.to_zoned(TimeZone::UTC).map(|zoned| zoned.timestamp());
+    let in_utc =
+        |time: DateTime| time.to_zoned_datetime(TimeZone::UTC).map(|zoned| zoned.timestamp());
     let time = text.parse::<Timestamp>().or_else(|_| text.parse::<DateTime>().and_then(in_utc));
     let hint =
         "write it as \"2026-12-17 14:05\" in UTC, or with an offset: 2026-12-17T14:05:00+01:00";

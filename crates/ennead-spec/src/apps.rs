@@ -230,7 +230,7 @@ fn read_source(table: &Section<'_, '_>) -> Option<AppSource> {
     let Some(image) = table.text("image") else {
         let text = |key| table.text(key).map(str::to_owned);
         let (dockerfile, target) = (text("dockerfile"), text("target"));
-        let args = table.section("build_args").map(|args| args.all_texts()).unwrap_or_default();
+        let args = table.section("build_args").map_or_default(|args| args.all_texts());
         let args = args.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned()));
         let args = args.collect();
         let secrets = read_build_secrets(table);
@@ -391,7 +391,7 @@ fn check_database_tls(table: &Section<'_, '_>, app: &App) {
 }
 
 fn read_files(table: &Section<'_, '_>) -> BTreeMap<String, String> {
-    let files = table.section("files").map(|files| files.all_texts()).unwrap_or_default();
+    let files = table.section("files").map_or_default(|files| files.all_texts());
     for (target, _) in &files {
         let Some(fault) = fault_of_path(target) else { continue };
         let message = format!("{target:.80} {fault}");

@@ -195,7 +195,9 @@ pub fn parse_expires(text: &str, now: Timestamp) -> Result<Option<Timestamp>, Pe
     }
 
     let malformed = || wrong("is neither a duration nor a date");
-    let at = if let Ok(day) = text.parse::<Date>().and_then(|day| day.to_zoned(TimeZone::UTC)) {
+    let at = if let Ok(day) =
+        text.parse::<Date>().and_then(|day| day.to_zoned_datetime(TimeZone::UTC))
+    {
         day.timestamp()
     } else {
         let unit = text.chars().last().ok_or_else(malformed)?;

@@ -8,9 +8,9 @@ use anyhow::Context as _;
 use ennead_host::{clock, files};
 use futures::StreamExt as _;
 use reqwest::Url;
+use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::{ClientConfig, RootCertStore};
 use tokio::sync::Notify;
 use tokio_postgres::config::SslMode;
 use tokio_postgres::{AsyncMessage, Client, Config};
@@ -69,7 +69,7 @@ impl Login {
                 roots.add(certificate?)?;
             }
         }
-        let tls = ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+        let tls = ennead_host::tls::client().with_root_certificates(roots).with_no_client_auth();
 
         url.set_query(None);
         let mut config: Config = url.as_str().parse()?;

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use ennead_database::Error;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use rustls::crypto::{CryptoProvider, ring, verify_tls12_signature, verify_tls13_signature};
+use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -68,7 +68,7 @@ impl Connector {
             needs_signature: binds || check != Check::Nothing,
             given,
             roots,
-            provider: Arc::new(ring::default_provider()),
+            provider: ennead_host::tls::provider(),
             has_failed: AtomicBool::new(false),
         }))
     }

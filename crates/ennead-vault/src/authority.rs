@@ -159,7 +159,7 @@ mod tests {
         let der = |pem: &str| CertificateDer::from_pem_slice(pem.as_bytes()).unwrap();
         let mut roots = RootCertStore::empty();
         roots.add(der(&authority.certificate)).unwrap();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = ennead_host::tls::provider();
         let verifier =
             WebPkiServerVerifier::builder_with_provider(Arc::new(roots), provider).build().unwrap();
 

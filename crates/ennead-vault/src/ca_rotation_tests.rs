@@ -98,7 +98,7 @@ impl End {
 
     fn client(&self) -> ClientConfig {
         let (chain, key) = self.identity();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = ennead_host::tls::provider();
         let config = ClientConfig::builder_with_details(provider, Arc::new(At(now())));
         let config = config.with_safe_default_protocol_versions().unwrap();
         config.with_root_certificates(self.roots()).with_client_auth_cert(chain, key).unwrap()
@@ -106,7 +106,7 @@ impl End {
 
     fn server(&self) -> ServerConfig {
         let (chain, key) = self.identity();
-        let provider = Arc::new(rustls::crypto::ring::default_provider());
+        let provider = ennead_host::tls::provider();
         let verifier =
             WebPkiClientVerifier::builder_with_provider(self.roots(), Arc::clone(&provider));
         let config = ServerConfig::builder_with_details(provider, Arc::new(At(now())));

@@ -4,8 +4,8 @@ use std::num::NonZeroU32;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use hmac::{Hmac, Mac as _};
-use rand::Rng as _;
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use rand::RngExt as _;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use ring::hmac::{HMAC_SHA256, Key, sign};
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};

@@ -6,6 +6,8 @@
 //! file and the vault differ, nothing is saved: adding a line to the file must not be enough to get
 //! access.
 
+#![expect(deprecated, reason = "operators have X25519 keys, which `limits.md` says")]
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use age::x25519::{Identity, Recipient};

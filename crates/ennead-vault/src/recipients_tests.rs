@@ -1,5 +1,7 @@
 //! Tests of who can open a vault.
 
+#![expect(deprecated, reason = "operators have X25519 keys, which `limits.md` says")]
+
 use super::*;
 
 fn public() -> String {

@@ -3,6 +3,8 @@
 //! The `age` tool opens the file with the same identity, so operators do not depend on ennead for
 //! access.
 
+#![expect(deprecated, reason = "operators have X25519 keys, which `limits.md` says")]
+
 use std::io::{Read as _, Write as _};
 
 use age::x25519::Identity;

@@ -15,7 +15,7 @@ use ennead_components::supabase::{
 use ennead_components::valkey::is_cache_secret;
 use ennead_model::sha256_hex;
 use jiff::{SignedDuration, Timestamp};
-use p256::elliptic_curve::sec1::ToEncodedPoint as _;
+use p256::elliptic_curve::sec1::ToSec1Point as _;
 use ring::hmac::{HMAC_SHA256, Key, sign};
 use serde_json::{Value, json};
 
@@ -101,7 +101,7 @@ impl Vault {
 fn key_pair(secret: &str, seed: &Secret) -> Option<(Value, String)> {
     let scalar = sign(&Key::new(HMAC_SHA256, seed.expose().as_bytes()), secret.as_bytes());
     let point = p256::SecretKey::from_slice(scalar.as_ref()).ok()?.public_key();
-    let point = point.to_encoded_point(false);
+    let point = point.to_sec1_point(false);
     let [x, y] = [point.x()?, point.y()?].map(|number| URL_SAFE_NO_PAD.encode(number));
     let id = format!("{:.16}", sha256_hex(point.as_bytes()));
     let public = json!({

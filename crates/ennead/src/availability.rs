@@ -120,7 +120,7 @@ async fn read(session: &Session, node: &NodeName) -> Result<(Record, i64), Strin
 }
 
 fn month_and_year(now: i64) -> [Period; 2] {
-    let today = Timestamp::from_second(now).unwrap_or_default().to_zoned(TimeZone::UTC);
+    let today = Timestamp::from_second(now).unwrap_or_default().to_zoned_datetime(TimeZone::UTC);
     let start = |day: i64| (now / DAY_S - (day - 1)) * DAY_S;
     [
         ("this month", start(today.day().into()), today.days_in_month().into()),

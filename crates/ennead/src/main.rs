@@ -37,8 +37,7 @@ use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
 
 fn main() -> ExitCode {
-    // The whole process uses one cryptography provider. Setting it fails only if it is already set.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
 
     let arguments = std::env::args_os().skip(1);
     let words: Vec<String> = arguments.map(|word| word.to_string_lossy().into_owned()).collect();

@@ -53,8 +53,7 @@ pub(crate) fn print_apps(listed: &[Listed], json: bool) {
             (Some(_), Some(run)) => run.to_string(),
             (Some(schedule), None) => format!("runs at {schedule}"),
         };
-        let [requests, errors, time, p99] =
-            app.traffic.map(|traffic| traffic.cells()).unwrap_or_default();
+        let [requests, errors, time, p99] = app.traffic.map_or_default(|traffic| traffic.cells());
         let nodes: Vec<&str> = app.nodes.iter().map(String::as_str).collect();
         vec![
             app.app.as_str().into(),

@@ -73,7 +73,7 @@ fn add_command(page: &mut String, command: &clap::Command) {
 }
 
 fn add_argument(page: &mut String, arg: &clap::Arg) {
-    let short = arg.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
+    let short = arg.get_short().map_or_default(|short| format!("-{short}, "));
     let help = text(arg.get_long_help().or(arg.get_help()));
     write!(page, "- `{short}{arg}`: {help}").unwrap();
     if let Some(name) = arg.get_env() {
@@ -90,14 +90,14 @@ fn add_argument(page: &mut String, arg: &clap::Arg) {
 
     for value in arg.get_possible_values().iter().filter(|value| has_value && !value.is_hide_set())
     {
-        let help = value.get_help().map(|help| format!(": {help}")).unwrap_or_default();
+        let help = value.get_help().map_or_default(|help| format!(": {help}"));
         writeln!(page, "  - `{}`{help}", value.get_name()).unwrap();
     }
 }
 
 /// Returns a help text as one paragraph of Markdown.
 fn text(help: Option<&clap::builder::StyledStr>) -> String {
-    let help = help.map(ToString::to_string).unwrap_or_default();
+    let help = help.map_or_default(ToString::to_string);
     // The first paragraph of a help text has no full stop.
     let help = help.replace("\n\n", ". ").replace(".. ", ". ");
     help.split_whitespace().collect::<Vec<_>>().join(" ").replace('<', "\\<")

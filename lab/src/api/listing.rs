@@ -73,7 +73,7 @@ impl Listing {
         let labels = serde_json::from_value(labels).unwrap_or_default();
         let has_value = |filter: &&str| {
             let mut wanted = request.values(filter).filter(|value| !value.is_empty()).peekable();
-            let actual = entry.get(*filter).map(as_text).unwrap_or_default();
+            let actual = entry.get(*filter).map_or_default(as_text);
             wanted.peek().is_none() || wanted.any(|value| value == actual)
         };
         self.filters.iter().all(has_value) && selector.matches(&labels)

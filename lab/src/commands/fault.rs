@@ -46,7 +46,7 @@ pub(crate) async fn run(lab: &Lab, args: &FaultArgs) -> Result<Exit, CommandErro
 
 /// Prints the active faults as a table.
 fn show(faults: &Value) {
-    let orders = faults.as_array().map(Vec::as_slice).unwrap_or_default();
+    let orders = faults.as_array().map_or_default(Vec::as_slice);
     if orders.is_empty() {
         ui::say("There are no faults.");
         return;

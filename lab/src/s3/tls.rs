@@ -61,7 +61,7 @@ pub(super) fn config(settings: &Settings) -> Result<Arc<ServerConfig>, Cause> {
     let key = PrivateKeyDer::from_pem_slice(settings.private_key.as_bytes());
     let key = key.map_err(|_| Cause("its key is not in PEM".to_owned()))?;
 
-    ServerConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()))
+    ServerConfig::builder_with_provider(ennead_host::tls::provider())
         .with_safe_default_protocol_versions()
         .and_then(|builder| builder.with_no_client_auth().with_single_cert(chain, key))
         .map(Arc::new)

@@ -96,7 +96,7 @@ fn value(record: &ServerRecord, key: &str) -> Option<String> {
     Some(match key {
         "hostname" => seed.name.clone(),
         "instance-id" => seed.id.to_string(),
-        "public-ipv4" => seed.public_ip.as_ref().map(Ipv4Addr::to_string).unwrap_or_default(),
+        "public-ipv4" => seed.public_ip.as_ref().map_or_default(Ipv4Addr::to_string),
         // The cloud still returns the name of a data centre here. In the lab, each location has
         // one.
         "availability-zone" => format!("{}-dc1", seed.location),

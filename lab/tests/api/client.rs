@@ -61,8 +61,7 @@ impl Answer {
 }
 
 pub(crate) fn http() -> reqwest::Client {
-    // Only the first test in the process installs it.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
     reqwest::Client::new()
 }
 

@@ -72,7 +72,7 @@ impl Record {
         for (title, Row { verdict, time, seconds, pause_s, hash }) in &self.rows {
             let time = time.strftime("%FT%RZ");
             let seconds = seconds.map_or("-".to_owned(), |it| it.to_string());
-            let pause = pause_s.map(|it| format!("/{it:.1}")).unwrap_or_default();
+            let pause = pause_s.map_or_default(|it| format!("/{it:.1}"));
             lines
                 .push(format!("{:<7} {time} {seconds:>4}{pause} {hash} {title}\n", verdict.word()));
         }

@@ -49,7 +49,7 @@ pub(super) fn of_check(check: &Check, record: &Record, now: Timestamp) -> String
     let mut seconds = String::new();
     if let Some(row) = record.row(check) {
         result = format!("{result}, {}", ago(row.time, now));
-        seconds = row.seconds.map(|it| format!("{it} s")).unwrap_or_default();
+        seconds = row.seconds.map_or_default(|it| format!("{it} s"));
     }
     format!("{result:<26} {seconds:>6}  {}", check.title)
 }

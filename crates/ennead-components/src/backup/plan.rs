@@ -363,7 +363,7 @@ fn config<'a>(
         data_directory: data_directory(context.options.postgres.version),
         socket_directory: SOCKET_DIRECTORY,
         passphrase: Ref::new(RefKind::Secret, PASSPHRASE).to_string(),
-        s3_secret: s3_secret.map(|it| it.to_string()).unwrap_or_default(),
+        s3_secret: s3_secret.map_or_default(|it| it.to_string()),
         ca: CA_PATH,
         certificate: if is_repository(node) { CERTIFICATE } else { BUCKET_CLIENT },
         archive: ARCHIVE,

@@ -29,7 +29,7 @@ pub(super) async fn continue_alone(
         let observed = observe(cluster, host).await.map_err(|error| error.to_string())?;
         match observed.role {
             Some(Role::Leader) => Ok(()),
-            role => Err(role.map(|role| role.to_string()).unwrap_or_default()),
+            role => Err(role.map_or_default(|role| role.to_string())),
         }
     });
     leads.await.map_err(|late| {

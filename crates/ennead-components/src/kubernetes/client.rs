@@ -71,8 +71,7 @@ impl Client {
         [cert, key]: &[Utf8PathBuf; 2],
         deadline: Duration,
     ) -> Result<Self, ApiError> {
-        // A second installation fails; the first one chose the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
 
         let ca = Certificate::from_pem_bundle(&read(CA_PATH.into())?).map_err(ApiError::of)?;
         let identity = Identity::from_pem(&[read(cert)?, read(key)?].join(&b'\n'));

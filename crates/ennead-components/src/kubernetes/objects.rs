@@ -21,6 +21,7 @@ use k8s_openapi::api::core::v1::{
 pub use k8s_openapi::api::core::v1::{Node, Pod, PodTemplateSpec as Template, Service};
 pub use k8s_openapi::api::discovery::v1::EndpointSlice;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -252,7 +253,7 @@ impl PodExt for Pod {
     }
 
     fn ends(&self) -> Option<Timestamp> {
-        self.metadata.deletion_timestamp.as_ref().map(|time| time.0)
+        self.metadata.deletion_timestamp.as_ref().map(timestamp)
     }
 }
 
@@ -302,6 +303,11 @@ impl ServiceExt for Service {
     fn node_port(&self) -> Option<u16> {
         u16::try_from(self.spec.or_empty().health_check_node_port? - 1).ok()
     }
+}
+
+/// Converts a time of `k8s-openapi`, which uses an older version of `jiff`.
+pub fn timestamp(time: &Time) -> Timestamp {
+    Timestamp::from_nanosecond(time.0.as_nanosecond()).unwrap_or(Timestamp::MAX)
 }
 
 #[cfg(test)]

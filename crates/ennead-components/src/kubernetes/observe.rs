@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::NAME;
 use super::api::{Api, Kind, Selector};
 use super::objects::prelude::*;
-use super::objects::{Objects, Pod};
+use super::objects::{Objects, Pod, timestamp};
 use crate::component::ComponentError;
 use crate::status::{InstanceStatus, Metrics};
 
@@ -59,7 +59,7 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
             let name = event.name().to_owned();
             let app =
                 status.apps.entry(event.involved_object.name.unwrap_or_default()).or_default();
-            app.skipped.extend(event.last_timestamp.map(|time| (name, time.0)));
+            app.skipped.extend(event.last_timestamp.map(|time| (name, timestamp(&time))));
         }
     }
     Ok(status)
@@ -107,7 +107,7 @@ impl Status {
             let last_failure =
                 runs.filter(|job| job.has_failed()).filter_map(JobExt::started).max();
             let last_success = cron_job.status.or_empty().last_successful_time.as_ref();
-            app.run_failed = Some(last_failure > last_success.map(|time| time.0));
+            app.run_failed = Some(last_failure > last_success.map(timestamp));
         }
 
         for job in all.jobs.iter().filter(|job| !job.has_ended()) {

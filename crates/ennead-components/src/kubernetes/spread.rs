@@ -17,6 +17,7 @@ use super::NAME;
 use super::api::{Api, Kind, Selector};
 use super::objects::Objects;
 use super::objects::prelude::*;
+use super::objects::timestamp;
 use super::placement::{HOME_ANNOTATION, SKEW_ANNOTATION};
 use crate::Declaration;
 use crate::action::{file, unit};
@@ -98,7 +99,8 @@ fn crowded<'a>(all: &'a Objects, returned: Returned<'_>, now: Timestamp) -> Vec<
         let owner = pod.metadata.owner_references.iter().flatten().next();
         let Some(owner) = owner.filter(|it| it.kind == "ReplicaSet") else { continue };
 
-        let age = pod.metadata.creation_timestamp.as_ref().map(|begun| now.duration_since(begun.0));
+        let begun = pod.metadata.creation_timestamp.as_ref().map(timestamp);
+        let age = begun.map(|begun| now.duration_since(begun));
         let is_old = age.is_some_and(|age| age.as_secs_f64() >= SETTLED.as_secs_f64());
         apps.entry(owner.uid.as_str()).or_default().push(Pod {
             name: pod.name(),

@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::apps::{ORIGIN, Origin, VERSION};
 use super::objects::{
     CronJob, Deployment, Job, Object, Objects, OrEmpty as _, ReplicaSet, Template, Texts, annotate,
-    count,
+    count, timestamp,
 };
 
 const REVISION: &str = "deployment.kubernetes.io/revision";
@@ -151,7 +151,7 @@ pub trait JobExt {
 
 impl JobExt for Job {
     fn started(&self) -> Option<Timestamp> {
-        self.status.or_empty().start_time.as_ref().map(|time| time.0)
+        self.status.or_empty().start_time.as_ref().map(timestamp)
     }
 
     fn has_succeeded(&self) -> bool {

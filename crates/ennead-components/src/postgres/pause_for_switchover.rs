@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use ennead_host::{Host, with_causes};
 use futures::future::join_all;
+use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
@@ -88,7 +88,7 @@ fn connector() -> Result<TlsConnector, Box<dyn Error + Send + Sync>> {
 
     let chain = CertificateDer::pem_file_iter(PATRONI.cert_path())?.collect::<Result<_, _>>()?;
     let key = PrivateKeyDer::from_pem_file(PATRONI.key_path())?;
-    let config = ClientConfig::builder().with_root_certificates(roots);
+    let config = ennead_host::tls::client().with_root_certificates(roots);
     Ok(Arc::new(config.with_client_auth_cert(chain, key)?).into())
 }
 

@@ -308,7 +308,7 @@ impl Local<'_> {
 
 /// Returns the settings that make an instance a replica of `source`, or else a primary.
 fn role(cache: &Cache, source: Option<Ipv4Addr>) -> String {
-    source.map(|source| format!("replicaof {source} {}\n", cache.port)).unwrap_or_default()
+    source.map_or_default(|source| format!("replicaof {source} {}\n", cache.port))
 }
 
 /// Returns whether the user `default` has a password in `running`, the output of `ACL LIST` with

@@ -91,7 +91,7 @@ pub fn compose(
     let variables = loader.variables()?;
     let whole = loader.load(files, ".".into(), &variables)?;
 
-    let profiles = variables.get("COMPOSE_PROFILES").map(Text::plain).unwrap_or_default();
+    let profiles = variables.get("COMPOSE_PROFILES").map_or_default(Text::plain);
     let service = |(name, keys): (&String, &Value)| {
         let listed = items(&keys["profiles"]);
         let is_chosen = |chosen: &str| chosen == "*" || listed.iter().any(|it| it == chosen.trim());

@@ -270,7 +270,7 @@ fn primary_row(canvas: &mut Canvas, axis: &Axis, run: &RunReport, y: f64) {
 
     let Some(before) = &run.primary_before else { return };
     let timeline = |(_, number): &(u64, u32)| format!(" · timeline {number}");
-    let first = format!("{before}{}", run.timelines.first().map(timeline).unwrap_or_default());
+    let first = format!("{before}{}", run.timelines.first().map_or_default(timeline));
 
     // A later pause may be longer than that of the failover.
     let seen_us = run.at_us(MarkKind::NewPrimary).unwrap_or(0);
@@ -280,7 +280,7 @@ fn primary_row(canvas: &mut Canvas, axis: &Axis, run: &RunReport, y: f64) {
     match (longest.map(|longest| failover.unwrap_or(longest)), &run.primary_after) {
         (Some((start, end)), Some(after)) if after != before => {
             segment(canvas, axis, y, "one", (axis.from, micros_f64(start)), &first);
-            let last = run.timelines.last().map(timeline).unwrap_or_default();
+            let last = run.timelines.last().map_or_default(timeline);
             segment(canvas, axis, y, "two", (micros_f64(end), axis.to), &format!("{after}{last}"));
         }
         (Some((start, end)), None) => {

@@ -90,13 +90,13 @@ impl Rehearsal<'_> {
             number: self.number,
             run: self.run,
             started: self.started,
-            fault: self.plan.as_ref().map(|plan| plan.what.clone()).unwrap_or_default(),
+            fault: self.plan.as_ref().map_or_default(|plan| plan.what.clone()),
             target: self.plan.as_ref().and_then(|plan| plan.touched.first().cloned()),
-            leaders_before: before.as_ref().map(|it| it.leaders.clone()).unwrap_or_default(),
+            leaders_before: before.as_ref().map_or_default(|it| it.leaders.clone()),
             primary_before: before.map(|before| before.primary),
             primary_after: self.primary_after,
             probe_node: self.plan.as_ref().map(|plan| plan.probe.clone()),
-            touched: self.plan.map(|plan| plan.touched).unwrap_or_default(),
+            touched: self.plan.map_or_default(|plan| plan.touched),
             marks,
             measured,
             beyond: None,
@@ -211,7 +211,7 @@ fn note(reasons: &mut Vec<String>, result: Result<(), RunError>) {
 
 /// Returns why a node has not rejoined.
 fn why_not_rejoined(fleet: &Fleet, target: &NodeName, inventory: &Inventory) -> String {
-    let reasons = fleet.nodes.get(target).map(|node| problems(node, inventory)).unwrap_or_default();
+    let reasons = fleet.nodes.get(target).map_or_default(|node| problems(node, inventory));
     if !reasons.is_empty() {
         return summary(&reasons);
     }

@@ -73,8 +73,7 @@ mod tests {
 
     /// Returns what a user makes of this response of a server.
     async fn answer(status: u16, body: &str) -> Answer {
-        // An error means that another test has installed it.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let browser = reqwest::Client::builder().no_proxy().build().unwrap();
         let request = browser.get(format!("http://{}/", listener.local_addr().unwrap()));

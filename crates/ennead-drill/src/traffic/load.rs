@@ -62,7 +62,7 @@ impl Answers {
             self;
         let status = status.map(|it| format!(", the first with status {it}"));
         let status = status.or(error.as_ref().map(|it| format!(": {it}"))).unwrap_or_default();
-        let others = Some(format!("; {redirected} were redirected")).filter(|_| *redirected > 0);
+        let others = (*redirected > 0).then(|| format!("; {redirected} were redirected"));
         let times = format!("p50 {p50_ms:.1} ms, p99 {p99_ms:.1} ms, longest {longest_ms:.1} ms");
         [
             format!("{rate:.0} of {wanted} requests a minute; {times}"),
@@ -137,10 +137,7 @@ impl Load<'_> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         headers.extend(
-            index
-                .checked_rem(self.users.len())
-                .map(|it| self.users[it].clone())
-                .unwrap_or_default(),
+            index.checked_rem(self.users.len()).map_or_default(|it| self.users[it].clone()),
         );
 
         // The drill does not test the certificate, and one from a staging CA is not trusted.

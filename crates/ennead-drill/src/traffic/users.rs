@@ -276,8 +276,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_reset_leads_to_the_next_address_and_an_error_does_not() {
-        // An error means that another test has installed it.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
         for (first, expected) in [(Some(200), Some(false)), (None, Some(true)), (Some(503), None)] {
             let attempts = vec![request(first).await, request(Some(200)).await];
             let result = served(attempts, Answer::Status(reqwest::StatusCode::OK)).await;

@@ -116,7 +116,7 @@ fn reconstruct(local: &[Record], answer: &ReadAnswer) -> Option<String> {
         {
             return None;
         }
-        let before = split.map(|(_, before)| before).unwrap_or_default();
+        let before = split.map_or_default(|(_, before)| before);
         before.iter().map(Record::line).chain(answer.lines.iter().cloned()).collect()
     };
     Some(lines_text(&lines))

@@ -150,7 +150,7 @@ impl Recorder {
         event: Option<Event>,
     ) -> Result<Vec<Record>, LogError> {
         let entry = Entry { platform: &self.platform, at, who: &self.who };
-        let copy = longest(fetched).map(|copy| copy.records.as_slice()).unwrap_or_default();
+        let copy = longest(fetched).map_or_default(|copy| copy.records.as_slice());
         self.log.add(entry, copy, event)
     }
 

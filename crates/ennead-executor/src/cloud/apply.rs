@@ -50,6 +50,7 @@ impl From<ResolveError> for Cause {
 ///
 /// # Errors
 /// [`CloudStepError`], once the client's retries are used up.
+#[expect(clippy::result_large_err, reason = "it is returned once for each step")]
 pub async fn apply_cloud(
     client: &Client,
     platform: &str,

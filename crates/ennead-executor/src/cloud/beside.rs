@@ -24,7 +24,7 @@ impl Scope<'_> {
         change: impl FnOnce(&BTreeMap<String, String>) -> BTreeMap<String, String>,
     ) -> Result<bool, Cause> {
         let found = self.client.server_named(server).await?;
-        let labels = found.as_ref().map(|it| it.labels.clone()).unwrap_or_default();
+        let labels = found.as_ref().map_or_default(|it| it.labels.clone());
         let id = self.owned_id("server", server, found.map(|it| (it.id, it.labels)))?;
 
         let wanted = change(&labels);

@@ -99,6 +99,6 @@ impl Scope<'_> {
         let found = self.client.rrset(zone, &address.name, ADDRESS).await?;
         let id_and_labels = found.as_ref().map(|set| (zone, set.labels.clone()));
         self.owned_id("DNS name", &address.name, id_and_labels)?;
-        Ok((zone, found.map(|set| set.records).unwrap_or_default()))
+        Ok((zone, found.map_or_default(|set| set.records)))
     }
 }

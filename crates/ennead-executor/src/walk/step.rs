@@ -133,7 +133,7 @@ impl Walk<'_> {
             Some(node) => self.effects.last_seen(node).await,
             None => None,
         };
-        let seen = seen.map(|seen| format!("; last seen: {seen}")).unwrap_or_default();
+        let seen = seen.map_or_default(|seen| format!("; last seen: {seen}"));
         let error = format!("{}{reason}{seen}", step.summary());
         failed(error, hint)
     }

@@ -102,7 +102,7 @@ const LIMITS: Limits = Limits {
 };
 
 async fn run_plan(world: &World, plan: &Plan) -> Vec<String> {
-    let cancel = world.cancel.as_ref().map(|(_, token)| token.clone()).unwrap_or_default();
+    let cancel = world.cancel.as_ref().map_or_default(|(_, token)| token.clone());
     let report = walk_within(plan, world, &NoProgress, &cancel, LIMITS).await;
 
     let describe = |step: &StepReport| match &step.result {

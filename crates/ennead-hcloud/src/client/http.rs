@@ -68,7 +68,7 @@ impl Http {
             builder = builder.no_proxy();
         }
 
-        install_tls_provider();
+        ennead_host::tls::install_provider();
         let client = builder.build().map_err(|error| setup(with_causes(&error)))?;
         Ok(Self { client, endpoint: endpoint.to_owned(), answer_max: policy.answer_max })
     }
@@ -103,16 +103,6 @@ impl Connection for Http {
         let (status, headers) = (response.status().as_u16(), response.headers().clone());
         let body = response.bytes().await.map_err(|error| self.explain(error))?;
         Ok(Response { status, headers, body: body.into() })
-    }
-}
-
-/// Installs the TLS provider. reqwest is built without one, so that the whole binary uses the same
-/// provider.
-fn install_tls_provider() {
-    if rustls::crypto::CryptoProvider::get_default().is_none()
-        && rustls::crypto::ring::default_provider().install_default().is_err()
-    {
-        tracing::trace!("another thread installed the TLS provider first");
     }
 }
 

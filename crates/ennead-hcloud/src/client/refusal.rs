@@ -68,8 +68,7 @@ fn rate_limited(at: Box<Call>, headers: &HeaderMap) -> CloudError {
 
 /// Returns `name` or `name: messages` of each entry in `details.fields` or `details.limits`.
 fn names(details: &Value, list: &str) -> Vec<String> {
-    let entries =
-        details.get(list).and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default();
+    let entries = details.get(list).and_then(Value::as_array).map_or_default(Vec::as_slice);
     let name = |entry: &Value| {
         let name = entry.get("name").and_then(Value::as_str).unwrap_or("?");
         let messages = entry.get("messages").and_then(Value::as_array);

@@ -139,7 +139,7 @@ pub(super) struct Answer {
 impl Answer {
     /// Removes a field from the body and parses it. A missing field is the same as null.
     pub(super) fn part<T: DeserializeOwned>(&mut self, key: &str) -> Result<T, CloudError> {
-        let part = self.body.get_mut(key).map(Value::take).unwrap_or_default();
+        let part = self.body.get_mut(key).map_or_default(Value::take);
         serde_json::from_value(part).map_err(|error| self.unexpected(format!("{key}: {error}")))
     }
 

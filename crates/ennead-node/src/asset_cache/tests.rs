@@ -48,8 +48,7 @@ async fn replica(root: &Utf8Path, app: &str, page: &'static str) -> Replica {
 
 #[tokio::test]
 async fn what_a_frontend_gives_to_any_visitor_is_kept_for_a_while() {
-    // Another test may have installed it.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
     let directory = tempfile::tempdir().unwrap();
     let root = Utf8Path::from_path(directory.path()).unwrap();
     let store = Store::new(root.join("store"));

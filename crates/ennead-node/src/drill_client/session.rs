@@ -38,7 +38,7 @@ pub(crate) fn trusting(
         return Err("it contains no certificate".to_owned());
     }
 
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let provider = ennead_host::tls::provider();
     Ok(ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
         .map_err(|error| error.to_string())?

@@ -69,8 +69,7 @@ impl Store {
 }
 
 async fn start() -> (Settings, Shared) {
-    // It fails only if another test has set it.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
 
     let store = Shared::default();
     let bulk = |State(store): State<Shared>, body: String| {

@@ -274,7 +274,7 @@ pub(crate) fn holds(address: Ipv4Addr) -> bool {
 }
 
 fn note_way(world: &dyn World, address: Ipv4Addr, way: Option<Ipv4Addr>) {
-    let text = way.map(|it| it.to_string()).unwrap_or_default();
+    let text = way.map_or_default(|it| it.to_string());
     if let Err(error) = world.write(&way_path(address), text) {
         tracing::warn!(%error, "the probes of availability do not learn who has the address");
     }

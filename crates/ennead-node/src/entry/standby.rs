@@ -67,7 +67,7 @@ impl<'a> Zone<'a> {
     /// Returns whether this node may take its site's address from a server outside the site, or
     /// from none: an address has no server while a standby takes it.
     pub(super) fn may_take_back(&self, address: Ipv4Addr) -> bool {
-        let age = self.state().lease.map(|it| it.since.elapsed()).unwrap_or_default();
+        let age = self.state().lease.map_or_default(|it| it.since.elapsed());
         !self.config.has_standbys
             || self.members().is_some_and(|it| it.may_take_back(&self.config.node, address, age))
     }

@@ -128,19 +128,20 @@ async fn listen(address: SocketAddrV4, config: &Config) -> Result<TlsListener, S
 }
 
 fn server_config(files: &TlsFiles) -> Result<ServerConfig, String> {
-    // This fails only if the provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
 
     let mut roots = RootCertStore::empty();
     for ca in CertificateDer::pem_slice_iter(&files.ca) {
         let ca = ca.map_err(|error| chain(&error))?;
         roots.add(ca).map_err(|error| chain(&error))?;
     }
-    let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build();
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(Arc::new(roots), ennead_host::tls::provider())
+            .build();
 
     let certificates = CertificateDer::pem_slice_iter(&files.cert).collect::<Result<_, _>>();
     let key = PrivateKeyDer::from_pem_slice(&files.key).map_err(|error| chain(&error))?;
-    ServerConfig::builder()
+    ennead_host::tls::server()
         .with_client_cert_verifier(verifier.map_err(|error| chain(&error))?)
         .with_single_cert(certificates.map_err(|error| chain(&error))?, key)
         .map_err(|error| chain(&error))

@@ -69,8 +69,7 @@ impl TlsFiles {
     /// # Errors
     /// The problem with the certificates.
     pub(crate) fn http(&self, deadline: Duration) -> Result<reqwest::Client, String> {
-        // A second installation fails; the first one chose the same provider.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
 
         let describe = |error: reqwest::Error| chain(&error);
         let ca = reqwest::Certificate::from_pem_bundle(&self.ca).map_err(describe)?;

@@ -120,8 +120,7 @@ impl RealProbes {
     /// # Errors
     /// The problem with TLS on this machine.
     pub(crate) fn new(config: &Config) -> Result<Self, reqwest::Error> {
-        // It fails only if the provider is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
 
         let wait = Duration::from_millis(config.timing.probe_every_ms);
         let http = reqwest::Client::builder()

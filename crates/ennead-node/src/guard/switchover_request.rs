@@ -55,8 +55,8 @@ impl Request {
             return Ok(None);
         }
 
-        // If its questions to the replicas are lost, the primary drops the request, or steps down and
-        // then takes a new key itself. Either way it has not moved, and is asked again.
+        // If its questions to the replicas are lost, the primary drops the request, or steps down
+        // and then takes a new key itself. Either way it has not moved, and is asked again.
         let created = leader.create_revision.count();
         let (asked, mut tries) =
             asked_earlier(switched).unwrap_or((primary.clone(), BTreeSet::new()));

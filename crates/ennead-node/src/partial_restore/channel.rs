@@ -11,10 +11,10 @@ use std::time::Duration;
 use ennead_components::backup::restore::partial::Failure;
 use ennead_components::backup::restore::partial_order::{Channel, Offer};
 use nix::unistd::User;
+use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::server::WebPkiClientVerifier;
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _, split};
@@ -62,8 +62,7 @@ type Identity = (Arc<RootCertStore>, Vec<CertificateDer<'static>>, PrivateKeyDer
 
 /// Returns whom an end trusts, and its own certificate and key.
 fn identity(channel: &Channel) -> Result<Identity, Failure> {
-    // This fails only if the provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
 
     let certificate = CertificateDer::from_pem_slice(channel.certificate.as_bytes())?;
     let mut roots = RootCertStore::empty();
@@ -75,8 +74,9 @@ fn identity(channel: &Channel) -> Result<Identity, Failure> {
 /// Returns the TLS of the copy's end.
 pub(super) fn acceptor(channel: &Channel) -> Result<TlsAcceptor, Failure> {
     let (roots, certificates, key) = identity(channel)?;
-    let verifier = WebPkiClientVerifier::builder(roots).build()?;
-    let config = ServerConfig::builder().with_client_cert_verifier(verifier);
+    let verifier =
+        WebPkiClientVerifier::builder_with_provider(roots, ennead_host::tls::provider()).build()?;
+    let config = ennead_host::tls::server().with_client_cert_verifier(verifier);
     Ok(TlsAcceptor::from(Arc::new(config.with_single_cert(certificates, key)?)))
 }
 
@@ -90,7 +90,7 @@ pub(super) struct Caller {
 impl Caller {
     pub(super) fn new(channel: &Channel) -> Result<Self, Failure> {
         let (roots, certificates, key) = identity(channel)?;
-        let config = ClientConfig::builder().with_root_certificates(roots);
+        let config = ennead_host::tls::client().with_root_certificates(roots);
         let config = config.with_client_auth_cert(certificates, key)?;
         Ok(Self { address: channel.address, tls: TlsConnector::from(Arc::new(config)) })
     }

@@ -4,7 +4,7 @@ use ennead_components::supabase::{AUTH, REST, STORAGE};
 use ennead_model::{App, Finding, Fleet};
 
 pub(super) fn check_supabase(fleet: &Fleet) -> Vec<Finding> {
-    let mut findings = fleet.apps.get(AUTH).map(check_auth).unwrap_or_default();
+    let mut findings = fleet.apps.get(AUTH).map_or_default(check_auth);
     if fleet.apps.contains_key(REST) && !fleet.apps.contains_key(STORAGE) {
         let message = "storage does not run, because there is no bucket for it";
         let hint = "add one to [buckets]; see docs/guide/files.md";

@@ -60,7 +60,7 @@ pub fn items(fleet: &Fleet) -> BTreeMap<Item, u64> {
     let mut add = |item: Item, count: u64| *items.entry(item).or_insert(0) += count;
 
     for node in fleet.nodes.values() {
-        let location = fleet.site_of(node).map(|site| site.location.clone()).unwrap_or_default();
+        let location = fleet.site_of(node).map_or_default(|site| site.location.clone());
         let server_type = node.server_type.clone();
         if node.backups {
             let (server_type, location) = (server_type.clone(), location.clone());
@@ -71,7 +71,7 @@ pub fn items(fleet: &Fleet) -> BTreeMap<Item, u64> {
     }
 
     for site in fleet.entries.values().flat_map(|entry| &entry.sites) {
-        let location = fleet.sites.get(site).map(|site| site.location.clone()).unwrap_or_default();
+        let location = fleet.sites.get(site).map_or_default(|site| site.location.clone());
         add(Item::FloatingIpv4 { location }, 1);
     }
     for (_, size_gb) in fleet.all_volumes() {

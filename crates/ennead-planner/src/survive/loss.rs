@@ -284,7 +284,7 @@ fn stop(
         (Outcome::ReadOnly, Reason::NoLock)
     };
 
-    let writes = Verdict { outcome, why, primary: Some(primary).filter(|_| !copies.is_empty()) };
+    let writes = Verdict { outcome, why, primary: (!copies.is_empty()).then_some(primary) };
 
     let reads = if copies.is_empty() {
         writes

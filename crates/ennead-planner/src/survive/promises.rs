@@ -68,7 +68,7 @@ pub fn judge(layout: &Layout, promise: &Promise) -> Kept {
         promise: promise.clone(),
         kept: broken.is_none(),
         counterexample: counterexample.unwrap_or_default(),
-        summary: broken.map(|it| it.summary).unwrap_or_default(),
+        summary: broken.map_or_default(|it| it.summary),
     }
 }
 

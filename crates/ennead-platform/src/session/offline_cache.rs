@@ -97,7 +97,7 @@ impl Session {
         }
 
         early.as_mut().await;
-        inventory.nodes = early.as_mut().take_output().map(|it| it.nodes).unwrap_or_default();
+        inventory.nodes = early.as_mut().take_output().map_or_default(|it| it.nodes);
         Ok(inventory)
     }
 }

@@ -35,7 +35,7 @@ fn facts(key: &Key) -> String {
         other => other.to_owned(),
     };
 
-    let unit = key.unit().map(|unit| format!(", in {unit}")).unwrap_or_default();
+    let unit = key.unit().map_or_default(|unit| format!(", in {unit}"));
     let default = match &key.default {
         text if text.starts_with("required") => text.clone(),
         text if key.default_value().is_some() => format!("default: `{text}`"),

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use rand::Rng as _;
+use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 

@@ -271,7 +271,7 @@ impl Channel {
         let presence = match parse(request)? {
             Tracking::Untrack => None,
             Tracking::Track { payload } => {
-                let mut meta = payload.map(|Object(members)| members).unwrap_or_default();
+                let mut meta = payload.map_or_default(|Object(members)| members);
                 meta.insert("phx_ref".to_owned(), format!("{:x}", rand::random::<u64>()).into());
                 let meta = serde_json::value::to_raw_value(&meta).map_err(|it| it.to_string())?;
                 Some(Presence { key: self.presence_key.clone(), meta })

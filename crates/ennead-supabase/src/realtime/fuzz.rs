@@ -37,7 +37,7 @@ const REQUESTS: [&str; 5] = [
     "POST /api/broadcast/a/events/e HTTP/1.1\ncontent-type: application/octet-stream|bytes",
     "GET /peer?name=a-127.0.0.1:1&link=1&proof=AA HTTP/1.1\nx-forwarded-for: ::1|",
     "GET /websocket?vsn=1.0.0&apikey=sb_a HTTP/1.1\nconnection: upgrade\nupgrade: websocket\n\
-     sec-websocket-version: 13\nsec-websocket-key: AA==|",
+     sec-websocket-version: 13\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==|",
 ];
 const TOKEN_PARTS: [&str; 2] = [
     r#"{"role":"authenticated","sub":"a","aud":["a"],"exp":99999999999,"nbf":1,"user_metadata":{"a":[1]}}"#,
@@ -112,13 +112,19 @@ fn no_regular_expression_overflows_the_stack() {
 }
 
 #[test]
-fn text_in_presences_and_claims_is_not_parsed_again() {
-    let member = r#""a":{"$serde_json::private::RawValue":"[1]"}"#;
-    let track = MESSAGES[4].replace(r#""a":[1]"#, member);
-    assert!(block_on(send_message(track.as_bytes())).contains(member));
-
-    let claims = format!("{{{member}}}");
+fn text_in_claims_is_not_parsed_again() {
+    let claims = r#"{"a":{"$serde_json::private::RawValue":"[1]"}}"#;
     assert_eq!(keys().verify(&sign(HEADER, claims.as_bytes())).unwrap().claims, claims);
+}
+
+/// Sorting moves the key to the front. Other replicas could not read that, and would drop the link.
+#[test]
+fn a_presence_with_the_special_key_in_any_place_is_refused() {
+    let member = r#""a":{"b":1,"$serde_json::private::RawValue":"[1]"}"#;
+    let track = MESSAGES[4].replace(r#""a":[1]"#, member);
+
+    let answers = block_on(send_message(track.as_bytes()));
+    assert!(answers.contains("error") && !answers.contains("presence_diff"), "{answers}");
 }
 
 /// Joins a channel and sends a message; returns the texts that the replica answers.
@@ -197,8 +203,7 @@ fn sign(header: &[u8], claims: &[u8]) -> String {
 
 /// Starts a replica whose database refuses connections, and connects to it in memory.
 fn connect() -> DuplexStream {
-    // It fails if an earlier case has done it.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
     let login = Login::from_url("postgresql://a@127.0.0.1:1/a?sslmode=disable").unwrap();
     let stop = CancellationToken::new();
     let mut server = Server::new(([127, 0, 0, 1], 1).into(), keys(), login, stop);

@@ -74,7 +74,7 @@ impl Request {
         let mut fields = Vec::new();
         for length in lengths {
             let field = rest.split_off(..usize::from(*length))?;
-            // `realtime-js` writes Latin-1, and other clients UTF-8.
+            // Older versions of `realtime-js` write Latin-1, and other clients UTF-8.
             let latin_1 = |_| field.iter().copied().map(char::from).collect();
             fields.push(String::from_utf8(field.to_vec()).unwrap_or_else(latin_1));
         }
@@ -119,7 +119,7 @@ impl Request {
 impl Broadcast {
     /// Wraps a payload. Messages from the database have an `id`.
     pub(super) fn json(event: &str, payload: &RawValue, id: Option<&str>) -> Option<Self> {
-        let meta = id.map(|id| format!(r#","meta":{}"#, json!({ "id": id }))).unwrap_or_default();
+        let meta = id.map_or_default(|id| format!(r#","meta":{}"#, json!({ "id": id })));
         let event = json!(event);
         let text = format!(r#"{{"type":"broadcast","event":{event},"payload":{payload}{meta}}}"#);
         RawValue::from_string(text).ok().map(Self::Json)
@@ -136,7 +136,7 @@ impl Broadcast {
         };
 
         let topic = format!("{PREFIX}{}", topic.name);
-        let meta = id.as_ref().map(|id| json!({ "id": id }).to_string()).unwrap_or_default();
+        let meta = id.as_ref().map_or_default(|id| json!({ "id": id }).to_string());
         let length = |text: &str| u8::try_from(text.len()).ok();
         let head =
             [BROADCAST_TO_CLIENT, length(&topic)?, length(event)?, length(&meta)?, BINARY_PAYLOAD];

@@ -276,7 +276,7 @@ impl Client {
         let by_join = || self.channels.iter().find(|(_, it)| it.join_ref == request.join_ref);
         let found = self.channels.get_key_value(&request.topic);
         let found = found.or_else(|| broadcast.as_ref().and_then(|_| by_join()));
-        let topic = found.map(|(topic, _)| topic.clone()).unwrap_or_default();
+        let topic = found.map_or_default(|(topic, _)| topic.clone());
 
         let Some(channel) = self.channels.get_mut(&topic) else {
             let refusal = Err("join the channel first".to_owned());

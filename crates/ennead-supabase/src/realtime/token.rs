@@ -53,7 +53,7 @@ impl Keys {
         for key in &set.keys {
             if let AlgorithmParameters::OctetKey(octets) = &key.algorithm {
                 secret = URL_SAFE_NO_PAD.decode(&octets.value)?;
-                keys.push((Algorithm::HS256, DecodingKey::from_secret(&secret)));
+                keys.push((Algorithm::HS256, DecodingKey::from_secret(&secret)?));
             } else {
                 keys.push((Algorithm::ES256, DecodingKey::from_jwk(key)?));
             }

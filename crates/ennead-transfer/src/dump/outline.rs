@@ -37,7 +37,7 @@ impl Outline {
             .map(|token| if token.kind == Kind::Word { token.text() } else { String::new() })
             .collect();
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
-        let text = |index: usize| statement.get(index).map(Token::text).unwrap_or_default();
+        let text = |index: usize| statement.get(index).map_or_default(Token::text);
 
         match words[..] {
             ["create", "database", _, ..] => {

@@ -206,8 +206,7 @@ mod tests {
         let url = format!("http://{}/", listener.local_addr().unwrap());
         tokio::spawn(axum::serve(listener, router.with_state(files)).into_future());
 
-        // It fails only if the provider is already installed.
-        let _ = rustls::crypto::ring::default_provider().install_default();
+        ennead_host::tls::install_provider();
         Storage::new(Client::builder().no_proxy(), &url, Password::new("key")).unwrap()
     }
 

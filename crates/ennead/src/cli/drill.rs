@@ -343,9 +343,7 @@ mod tests {
     fn repeated(words: &str) -> Result<String, clap::error::ErrorKind> {
         let cli = Cli::try_parse_from(format!("ennead drill {words}").split(' '));
         match cli.map_err(|error| error.kind())?.command {
-            Command::Drill(drill) => {
-                Ok(drill.asked().map(|(it, _)| it.repeat()).unwrap_or_default())
-            }
+            Command::Drill(drill) => Ok(drill.asked().map_or_default(|(it, _)| it.repeat())),
             other => panic!("{other:?}"),
         }
     }

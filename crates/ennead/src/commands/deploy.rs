@@ -55,7 +55,7 @@ fn address(session: &Session, app: &App) -> String {
         let mut balancers =
             fleet.nodes.values().filter(|node| entries(fleet, node).next().is_some());
         let address = |node: &Node| format!(": https://{}{} in the VPN", node.address, route.path);
-        return balancers.next().map(address).unwrap_or_default();
+        return balancers.next().map_or_default(address);
     }
 
     match route.hosts.first().map(String::as_str).or_else(entry_name) {

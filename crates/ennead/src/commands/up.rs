@@ -391,7 +391,7 @@ impl Rounds<'_> {
             Ok(inventory) => {
                 let rest = self.session.decide(&inventory, &self.args.allow_destroy, whole_plan);
                 let rest = left_undone(&rest, &inventory);
-                rest.map(|it| format!("left undone: {it}; see `ennead plan`")).unwrap_or_default()
+                rest.map_or_default(|it| format!("left undone: {it}; see `ennead plan`"))
             }
             Err(other) => format!("cannot go on with the other nodes: {}", other.message),
         }))

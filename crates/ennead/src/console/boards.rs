@@ -122,7 +122,7 @@ fn dashboard_of(app: &App) -> Value {
 }
 
 fn describe_run(job: &Job) -> (String, Tone, &'static str) {
-    let began = job.started().map(for_people).unwrap_or_default();
+    let began = job.started().map_or_default(for_people);
     match job.run_state() {
         RunState::Succeeded => (began, Tone::Good, "succeeded"),
         RunState::Running => (began, Tone::Unknown, "is running"),

@@ -166,5 +166,5 @@ fn in_words(error: &CommandError) -> String {
 /// Capitalizes the first letter.
 fn sentence(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map(|first| first.to_uppercase().chain(letters).collect()).unwrap_or_default()
+    letters.next().map_or_default(|first| first.to_uppercase().chain(letters).collect())
 }

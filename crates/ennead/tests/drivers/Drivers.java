@@ -43,7 +43,7 @@ class Drivers {
                 var sent = turn + " " + echoes.size();
                 echoes.add(new FutureTask<>(() -> sent.equals(ask(client, "SELECT ?::text", sent))));
             }
-            echoes.forEach(echo -> new Thread(echo).start());
+            echoes.forEach(Thread::startVirtualThread);
             for (var echo : echoes) if (!echo.get()) return false;
             ask(holders.get((turn + 1) % 2), "BEGIN");
             ask(holders.get(turn % 2), "COMMIT");
@@ -90,8 +90,8 @@ class Drivers {
         }
     }
 
-    public static void main(String[] arguments) throws Exception {
-        System.out.println(String.join(" | ",
+    static void main() throws Exception {
+        IO.println(String.join(" | ",
                 cell(Drivers::parameters), cell(Drivers::setting), cell(Drivers::locks), cell(Drivers::listen), cell(Drivers::timeoutAtLogin)));
     }
 }

@@ -1,5 +1,5 @@
 module ennead.test/grafana
 
-go 1.21
+go 1.27.0
 
 require github.com/grafana/grafana-foundation-sdk/go v0.0.22

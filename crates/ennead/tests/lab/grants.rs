@@ -60,8 +60,7 @@ impl Drop for Instance {
 
 #[tokio::test]
 async fn an_import_copies_nothing_into_a_database_that_is_more_open() {
-    // Another test may have done so.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
     let instance = Instance::start();
     let [source, target] = ["postgres", "template1"].map(|name| instance.project(name));
     let there = source.database.connect().await.unwrap();

@@ -20,7 +20,7 @@ const AS_THE_POD: &str = r#"mount --bind resolv.conf /etc/resolv.conf && mount -
 pub(super) fn checks() -> Checks {
     let mut checks = Checks::on(Platform::new("drivers", include_str!("drivers.toml")));
     checks.require("the drivers are installed", |_| {
-        require_packages(&["default-jdk-headless", "libpostgresql-jdbc-java"]);
+        require_packages(&["libpostgresql-jdbc-java"]);
         output(as_user(script("install")).arg(INSTALLED));
     });
     checks.require("the platform comes up", TestLab::expect_up);

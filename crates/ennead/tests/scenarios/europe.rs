@@ -130,7 +130,7 @@ fn addresses(lab: &TestLab) -> BTreeMap<String, (String, String)> {
     for address in ask(lab, "floating_ips")["floating_ips"].as_array().unwrap() {
         let site = address["name"].as_str().unwrap().rsplit('-').next().unwrap();
         let holder = servers.iter().find(|(id, ..)| address["server"] == *id);
-        let holder = holder.map(|(_, name, _)| name.clone()).unwrap_or_default();
+        let holder = holder.map_or_default(|(_, name, _)| name.clone());
         addresses.insert(site.to_owned(), (address["ip"].as_str().unwrap().to_owned(), holder));
     }
     addresses

@@ -9,7 +9,7 @@ use super::neighbours::add_an_application;
 use super::{volume_backups, volume_deploys};
 use crate::support::{Exit, command_output, preset};
 
-const DOCKERFILE: &str = r#"FROM python:3.13-slim
+const DOCKERFILE: &str = r#"FROM python:3.15-slim
 COPY notebook.py /
 RUN mkdir /data && echo shipped > /data/from-the-image
 USER 1234

@@ -221,7 +221,7 @@ fn read_resource(resource: &FirewallResource, path: &str) -> Result<AppliedTo, R
         }
         "label_selector" => {
             let selector = resource.label_selector.as_ref();
-            let text = selector.map(|selector| selector.selector.trim()).unwrap_or_default();
+            let text = selector.map_or_default(|selector| selector.selector.trim());
             if text.is_empty() {
                 return Err(missing("label_selector"));
             }

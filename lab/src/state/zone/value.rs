@@ -73,7 +73,7 @@ fn parse_txt(words: &[String]) -> Result<RData, String> {
         }
         strings.push(bytes);
     }
-    Ok(RData::TXT(TXT::from_bytes(strings.iter().map(Vec::as_slice).collect())))
+    TXT::try_new(strings.into_iter()).map(RData::TXT).map_err(|error| error.to_string())
 }
 
 fn parse_other(kind: &str, mut words: Vec<String>, zone: &Name) -> Result<RData, String> {

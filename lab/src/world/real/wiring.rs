@@ -67,7 +67,7 @@ impl Wiring {
         } else if held {
             // First stop marking new packets, then release the old ones, and only then change the
             // tables.
-            let bases = old.map(|old| old.rules.bases.clone()).unwrap_or_default();
+            let bases = old.map_or_default(|old| old.rules.bases.clone());
             let bases = bases.into_iter().map(|(name, hook, _)| (name, hook, Vec::new()));
             let empty = Ruleset { bases: bases.collect(), chains: Vec::new(), ..new.rules };
             empty.apply(router).await?;

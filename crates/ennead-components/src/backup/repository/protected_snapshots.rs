@@ -100,7 +100,7 @@ pub(crate) async fn keep(host: &dyn Host, order: &Keep) -> Result<(), ComponentE
 }
 
 fn current_directory(passphrases: &[Passphrase]) -> String {
-    passphrases.first().map(Passphrase::directory).unwrap_or_default()
+    passphrases.first().map_or_default(Passphrase::directory)
 }
 
 /// Returns whether a state has a backup in the directory of a generation.
@@ -133,7 +133,7 @@ pub async fn kept_states(host: &dyn Host) -> Result<Vec<Timestamp>, ComponentErr
     let names = host.run_ok(&Command::new("ls").arg(DIR)).await?.stdout_text();
 
     let time = |name: &str| {
-        let time = DateTime::strptime(TIME, name).ok()?.to_zoned(TimeZone::UTC).ok()?;
+        let time = DateTime::strptime(TIME, name).ok()?.to_zoned_datetime(TimeZone::UTC).ok()?;
         Some(time.timestamp())
     };
     Ok(names.lines().filter_map(time).collect())

@@ -125,7 +125,7 @@ pub(crate) async fn watch(host: &dyn Host, order: &Watch) -> Result<(), Componen
         for probes in waiting.values_mut() {
             probes.push(Probe { at: now(), ..probe.clone() });
         }
-        snapshot = position(host).await?.map(|(_, after)| after).unwrap_or_default();
+        snapshot = position(host).await?.map_or_default(|(_, after)| after);
     }
 
     let state = serde_json::to_string(&waiting).map_err(|error| failure(error.to_string()))?;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use ennead_planner::survive::{Layout, Servers, lose, part};
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, IteratorRandom as _};
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use crate::drills::gray::Gray;
 

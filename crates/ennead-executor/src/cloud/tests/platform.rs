@@ -55,6 +55,7 @@ impl Bench {
         Self { lab, client }
     }
 
+    #[expect(clippy::result_large_err, reason = "it is returned once for each step")]
     pub(in crate::cloud) async fn apply(
         &self,
         action: &CloudAction,

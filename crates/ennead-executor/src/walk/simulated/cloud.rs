@@ -206,7 +206,7 @@ impl State {
 
     fn lose_disk(&mut self, node: &NodeName) {
         let components: Vec<_> =
-            self.nodes.get(node).map(|m| m.instances.keys().cloned().collect()).unwrap_or_default();
+            self.nodes.get(node).map_or_default(|m| m.instances.keys().cloned().collect());
         for component in components {
             self.note_disturbance(&component, node);
         }

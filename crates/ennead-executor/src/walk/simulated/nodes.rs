@@ -254,7 +254,7 @@ impl State {
                     base::Status { updates, reboot, ..base::Status::default() }.to_known()
                 }
                 Some(machine) if name == components::BACKUP => {
-                    machine.restored.as_ref().map(Restored::status).unwrap_or_default().to_known()
+                    machine.restored.as_ref().map_or_default(Restored::status).to_known()
                 }
                 _ => Known::Known(serde_json::Value::Null),
             };

@@ -112,7 +112,7 @@ async fn answer(State(script): State<Arc<Mutex<Script>>>, request: Request) -> R
     assert_eq!(token.as_deref(), Some("Bearer the-token"));
 
     let path = head.uri.path().strip_prefix("/v1").unwrap();
-    let query = head.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = head.uri.query().map_or_default(|query| format!("?{query}"));
     let reply = {
         let mut script = script.lock().unwrap();
         script.requests.push(format!("{} {path}{query}", head.method));

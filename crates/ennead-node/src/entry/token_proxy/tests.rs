@@ -56,8 +56,7 @@ impl TestCa {
 
 #[tokio::test]
 async fn a_load_balancer_without_a_token_gets_its_own_addresses_and_no_others() {
-    // This fails only if the provider is already installed.
-    let _ = rustls::crypto::ring::default_provider().install_default();
+    ennead_host::tls::install_provider();
     let lab = lab_in_memory().await.unwrap();
     let ca = TestCa::new();
     files::write_private(&ca.path("token"), lab.token.text()).unwrap();

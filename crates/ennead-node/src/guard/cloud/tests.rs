@@ -196,7 +196,7 @@ async fn a_request_for_a_locked_server_is_retried() {
             let refuse = |left: usize| left.checked_sub(1);
             let (status, body) = if method == Method::GET {
                 (500, "{}".to_owned())
-            } else if refusals.fetch_update(Ordering::Relaxed, Ordering::Relaxed, refuse).is_ok() {
+            } else if refusals.try_update(Ordering::Relaxed, Ordering::Relaxed, refuse).is_ok() {
                 (423, json!({ "error": { "code": "locked", "message": "busy" } }).to_string())
             } else {
                 (201, json!({ "action": action("running") }).to_string())

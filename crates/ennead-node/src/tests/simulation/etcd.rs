@@ -291,7 +291,7 @@ impl Gateway for Connections {
 
     async fn status(&self, endpoint: &str) -> Result<MemberStatus, EtcdError> {
         let member = self.reach(endpoint).await?;
-        let leader = self.world.state().etcd.leader.map(|it| it.to_string()).unwrap_or_default();
+        let leader = self.world.state().etcd.leader.map_or_default(|it| it.to_string());
         let header = MemberHeader { member_id: member.to_string() };
         Ok(MemberStatus { header, leader, is_learner: false })
     }

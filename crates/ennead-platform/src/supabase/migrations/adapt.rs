@@ -133,7 +133,7 @@ fn edits_of(
     }
 
     if let Some(statement) = ExtensionStatement::parse(tokens) {
-        return statement.replacement().map(|text| whole(&text)).unwrap_or_default();
+        return statement.replacement().map_or_default(|text| whole(&text));
     }
     // The deploy may have created it for an extension.
     if let [create, schema, name, ..] = tokens

@@ -87,7 +87,7 @@ impl ExtensionStatement {
             )),
             Action::Create => {
                 let schema = self.schema.as_deref().and_then(quoted);
-                let schema = schema.map(|it| format!(" SCHEMA {it}")).unwrap_or_default();
+                let schema = schema.map_or_default(|it| format!(" SCHEMA {it}"));
                 Some(format!("CREATE EXTENSION IF NOT EXISTS {name}{schema}{cascade}"))
             }
             Action::Move => {

@@ -88,7 +88,7 @@ pub(super) async fn drop_database(
     if confirm.is_none() {
         let mut users =
             session.spec().fleet.apps.values().filter(|app| app.database.as_ref() == Some(name));
-        let user = users.next().map(|app| format!(" {} uses it.", app.name)).unwrap_or_default();
+        let user = users.next().map_or_default(|app| format!(" {} uses it.", app.name));
         ui::say(format!("This deletes all data of {name}.{user}"));
     }
     require_name(name.as_str(), confirm)?;

@@ -128,7 +128,7 @@ fn document(
     endpoint: Option<&str>,
     authority: Authority,
 ) -> Result<Table, CommandError> {
-    let text = preset(PRESET).map(|it| it.text.replace(PRESET, name)).unwrap_or_default();
+    let text = preset(PRESET).map_or_default(|it| it.text.replace(PRESET, name));
     let mut document: Table = text.parse().or_exit(Exit::Internal)?;
     let (domain, host) = (args.domain.as_str(), format!("{name}.{}", args.domain));
 

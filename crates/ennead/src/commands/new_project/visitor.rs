@@ -34,7 +34,7 @@ pub(super) async fn wait_for_certificate(
         // Like a browser: with this machine's DNS and the CAs that it trusts. Any other CA is a
         // test CA, whose names may exist only in the lab.
         let is_public = platform.authority == Authority::Public;
-        let answer = request(platform, Some(address).filter(|_| !is_public)).await?;
+        let answer = request(platform, (!is_public).then_some(address)).await?;
         let certificate = answer.extensions().get().and_then(TlsInfo::peer_certificate);
         issuer(certificate.unwrap_or_default(), &platform.host)
             .ok_or_else(|| "the certificate is not for this name".to_owned())

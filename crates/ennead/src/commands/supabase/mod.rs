@@ -112,7 +112,7 @@ async fn suite(global: &Global, session: &Session) -> Result<Command, CommandErr
 
     let binary = std::env::current_exe().or_exit(Exit::Internal)?;
     let spec = std::path::absolute(&global.spec).or_exit(Exit::Internal)?;
-    let script = r#"cd "$1"; command -v npm > /dev/null || { echo "npm is missing: install Node.js" >&2; exit 1; }
+    let script = r#"cd "$1"; command -v npm > /dev/null || { echo "npm is missing: install Node.js 26" >&2; exit 1; }
         npm ci --silent; exec node --test --test-reporter spec suite.mjs"#;
     let mut run = Command::new("sh")
         .args(["-ec", script, "sh", dir.as_str()])

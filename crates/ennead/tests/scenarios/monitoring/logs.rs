@@ -34,7 +34,7 @@ pub(super) fn add(checks: &mut Checks) {
 
 fn send(lab: &TestLab) {
     let installed = script(&["install"]).status().unwrap();
-    assert!(installed.success(), "NOT RUN: cannot install OpenSearch and Java 21");
+    assert!(installed.success(), "NOT RUN: cannot install OpenSearch and Java 25");
 
     // Its account cannot enter the lab's directory.
     let directory = tempfile::tempdir_in("/var/tmp").unwrap();

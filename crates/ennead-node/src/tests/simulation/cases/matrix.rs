@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
-use rand::{Rng as _, SeedableRng as _};
+use rand::{RngExt as _, SeedableRng as _};
 
 use super::super::network::Fault;
 use super::{Layout, NodeId, Simulation, seconds};
@@ -118,7 +118,7 @@ fn cases(seed: u64) -> Vec<Case> {
 
         let mut all: Vec<Vec<Event>> = singles.iter().map(|event| vec![*event]).collect();
         for _ in 0..PAIRS_PER_PRESET {
-            all.push(singles.choose_multiple(&mut random, 2).copied().collect());
+            all.push(singles.sample(&mut random, 2).copied().collect());
         }
         for events in all {
             let name = format!("{}: {}", preset.name, describe(&layout, &events));
