@@ -149,7 +149,9 @@ fn libraries(binary: &Path) -> anyhow::Result<String> {
         "Source: ennead\n\nPackage: ennead\nArchitecture: any\n",
     )?;
 
+    // Debian's libraries first: another compiler's libgcc belongs to no package.
     let mut shlibdeps = Command::new("dpkg-shlibdeps");
+    shlibdeps.arg("-l/lib/x86_64-linux-gnu");
     let printed = output(shlibdeps.current_dir(&dir).arg("-O").arg(binary))?;
     let depends = printed.lines().find_map(|line| line.strip_prefix("shlibs:Depends="));
     Ok(depends.context("dpkg-shlibdeps names no packages")?.to_owned())
