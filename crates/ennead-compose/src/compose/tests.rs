@@ -511,3 +511,15 @@ fn a_service_is_also_known_with_the_name_of_its_network() {
     assert_eq!(with("sql.back"), with("sql"));
     assert_ne!(with("sql.org"), with("sql"));
 }
+
+#[test]
+fn a_key_that_reads_as_a_huge_number_is_neither_changed_nor_shown() {
+    let keys =
+        ["108204268033311374519", "-108204268033311374519", "0xdeadbeefdeadbeef00", "12e4567"];
+    for key in keys {
+        let error = super::yaml::read(&format!("a: b\nKEY: {key}")).err().unwrap();
+        assert!(error.contains("put quotes around it at line 2"), "{error}");
+        assert!(!error.contains(key), "{error}");
+        assert_eq!(super::yaml::read(&format!("KEY: '{key}'")).unwrap().value["KEY"], key);
+    }
+}

@@ -1,8 +1,8 @@
 //! Reads YAML with Compose's tags `!reset` and `!override`, and merges files by its rules.
 
-use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value, json};
-use serde_saphyr::Tagged;
+use serde_saphyr::{NonFiniteFloatPolicy, Tagged};
 
 /// One file.
 pub(super) struct Layer {
@@ -22,6 +22,10 @@ impl<'de> Deserialize<'de> for Node {
 
 struct NodeVisitor;
 
+/// Such a number is really a key or a hash, like `123e4567`, and the parser has lost its spelling.
+/// The parser appends the line.
+const TOO_LARGE: &str = "a value reads as a number that is too large; put quotes around it";
+
 /// Compose reads numbers and booleans as text, or accepts text for them.
 macro_rules! as_text {
     ($($method:ident: $type:ty),*) => {
@@ -34,7 +38,19 @@ macro_rules! as_text {
 impl<'de> Visitor<'de> for NodeVisitor {
     type Value = Value;
 
-    as_text!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_f64: f64, visit_str: &str);
+    as_text!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_str: &str);
+
+    fn visit_f64<E: Error>(self, value: f64) -> Result<Value, E> {
+        if value.is_finite() { Ok(value.to_string().into()) } else { Err(E::custom(TOO_LARGE)) }
+    }
+
+    fn visit_i128<E: Error>(self, _: i128) -> Result<Value, E> {
+        Err(E::custom(TOO_LARGE))
+    }
+
+    fn visit_u128<E: Error>(self, _: u128) -> Result<Value, E> {
+        Err(E::custom(TOO_LARGE))
+    }
 
     fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("a value")
@@ -69,7 +85,11 @@ impl<'de> Visitor<'de> for NodeVisitor {
 /// Reads a file. Its scalars are all text or null. The error quotes no line, because it may be
 /// secret.
 pub(super) fn read(text: &str) -> Result<Layer, String> {
-    let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
+    let options = serde_saphyr::options! {
+        strict_booleans: true,
+        with_snippet: false,
+        non_finite_float_policy: NonFiniteFloatPolicy::PassThrough,
+    };
     let Node(mut value) = serde_saphyr::from_str_with_options(text, options)
         .map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?;
 
