@@ -61,17 +61,28 @@ fn nft_accepts_the_rules_and_always_lists_them_the_same() {
     assert_eq!(checked, 3);
 }
 
-#[test]
-fn strangers_report_a_packet_as_too_big_only_for_public_ports() {
+/// Runs a script of this directory on the rules' template, in a network namespace of its own.
+/// Returns what it prints.
+fn probe(script: &str) -> String {
     require_nft();
 
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut unshare = Command::new("unshare");
-    unshare.args(["--net", "python3"]).arg(root.join("tests/too_big.py"));
+    unshare.args(["--net", "python3"]).arg(root.join("tests").join(script));
     let output = unshare.arg(root.join("src/firewall/templates/firewall.nft")).output().unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "{errors}");
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "https\n");
+    String::from_utf8_lossy(&output.stdout).into_owned()
+}
+
+#[test]
+fn strangers_report_a_packet_as_too_big_only_for_public_ports() {
+    assert_eq!(probe("too_big.py"), "https\n");
+}
+
+#[test]
+fn a_node_resets_connections_from_before_a_power_loss_and_closed_ports_stay_silent() {
+    assert_eq!(probe("forgotten.py"), "ConnectionResetError\nTimeoutError\n");
 }
 
 #[test]

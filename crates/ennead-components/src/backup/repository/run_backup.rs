@@ -25,6 +25,8 @@ const NO_PRIMARY: i32 = 56;
 const TERMINATED: i32 = 63;
 /// Its statuses for a replica that is on an earlier timeline, and for one that does not advance.
 const REPLICA_BEHIND: [i32; 2] = [58, 82];
+/// Its status if a database node has closed the connection.
+const DISCONNECTED: i32 = 101;
 /// pgBackRest checks the replica before it copies anything, and gives up after a minute
 /// without progress.
 const BEGINNING: Duration = Duration::from_mins(5);
@@ -176,6 +178,9 @@ fn repeats_max(status: i32) -> u64 {
         LOCKED | TERMINATED | stall::STATUS => 0,
         // The pauses add up to three minutes, for a failover.
         NO_PRIMARY => 20,
+        // If this node lost power during a backup, a replica holds that backup's lock until it next
+        // sends something: within two minutes, which is what these pauses add up to.
+        DISCONNECTED => 16,
         // A lost instance has no status of its own: that depends on what pgBackRest was doing.
         _ => 2,
     }
