@@ -137,9 +137,7 @@ fn set_far(is_far: bool) -> anyhow::Result<()> {
     }
 
     let router = format!("en{:.6}-internet", sha256_hex(LAB));
-    let nft = ["ip", "netns", "exec", &router, "nft", &rules.join("; ")];
-    let as_root = r#"[ "$(id -u)" = 0 ] || exec sudo "$@"; exec "$@""#;
-    crate::run(Command::new("sh").args(["-c", as_root, "sh"]).args(nft))
+    crate::run(crate::as_root("ip").args(["netns", "exec", &router, "nft", &rules.join("; ")]))
 }
 
 /// Adds a line that no earlier run has left in a cache.

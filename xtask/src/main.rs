@@ -108,6 +108,13 @@ fn git() -> Command {
     Command::new("scripts/git")
 }
 
+/// Returns a program that runs as root, through sudo if this account is another one.
+fn as_root(program: &str) -> Command {
+    let mut shell = Command::new("sh");
+    shell.args(["-c", r#"[ "$(id -u)" = 0 ] || exec sudo "$@"; exec "$@""#, "sh", program]);
+    shell
+}
+
 fn run(mut command: impl std::borrow::BorrowMut<Command>) -> anyhow::Result<()> {
     let status = command.borrow_mut().status()?;
     anyhow::ensure!(status.success(), "{:?} ended with {status}", command.borrow_mut());

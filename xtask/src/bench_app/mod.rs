@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use anyhow::Context as _;
 use serde_json::Value;
 
+use crate::as_root;
 use crate::machine::machine;
 
 const PAGE: &str = "docs/reference/measurements-load.md";
@@ -126,11 +127,11 @@ fn add_sources() -> anyhow::Result<String> {
 
     let sources: Vec<String> = SOURCES.map(|last| format!("{network}.{last}")).collect();
     for source in &sources {
-        output(Command::new("ip").args(["address", "add", &format!("{source}/32"), "dev", link]))?;
+        output(as_root("ip").args(["address", "add", &format!("{source}/32"), "dev", link]))?;
         // The lab's internet knows only the first address of this machine.
         let internet = format!("en{}-internet", link.trim_start_matches("lab-"));
         let route = ["-n", &internet, "route", "add", source, "via", own.trim()];
-        output(Command::new("ip").args(route))?;
+        output(as_root("ip").args(route))?;
     }
     Ok(sources.join(","))
 }
@@ -197,7 +198,7 @@ fn bare() -> anyhow::Result<f64> {
         pid.trim(),
         f64::from(PLAN_RATE) / 6000.0
     );
-    let report = output(Command::new("nsenter").args(load.split(' ')))?;
+    let report = output(as_root("nsenter").args(load.split(' ')))?;
     anyhow::ensure!(report.contains(&format!("{requests} 2xx")), "bare requests failed: {report}");
 
     let after = used()?;
