@@ -1,4 +1,4 @@
-# Rules of Prometheus about backups. README.md says what to do for each.
+# Rules of Prometheus about backups. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: backup
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about the system of nodes. README.md says what to do for each.
+# Rules of Prometheus about the system of nodes. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: base
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about sending logs to Elasticsearch. README.md says what to do for each.
+# Rules of Prometheus about sending logs to Elasticsearch. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: elasticsearch
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about etcd. README.md says what to do for each.
+# Rules of Prometheus about etcd. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: etcd
     rules:

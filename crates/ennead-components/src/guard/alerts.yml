@@ -1,4 +1,4 @@
-# Rules of Prometheus about half-dead nodes. README.md says what to do for each.
+# Rules of Prometheus about half-dead nodes. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: guard
     rules:

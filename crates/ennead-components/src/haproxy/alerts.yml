@@ -1,4 +1,4 @@
-# Rules of Prometheus about the public load balancers. README.md says what to do for each.
+# Rules of Prometheus about the public load balancers. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: haproxy
     rules:

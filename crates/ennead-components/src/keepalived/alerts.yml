@@ -1,4 +1,4 @@
-# Rules of Prometheus about the holder of the entry's addresses. README.md says what to do for each.
+# Rules of Prometheus about the holder of the entry's addresses. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: keepalived
     rules:

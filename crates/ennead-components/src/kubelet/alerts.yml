@@ -1,4 +1,4 @@
-# Rules of Prometheus about workers. README.md says what to do for each.
+# Rules of Prometheus about workers. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: kubelet
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about the store of Kubernetes. README.md says what to do for each.
+# Rules of Prometheus about the store of Kubernetes. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: kubernetes-etcd
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about the logs. README.md says what to do for each.
+# Rules of Prometheus about the logs. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: logs
     rules:

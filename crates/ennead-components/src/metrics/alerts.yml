@@ -1,4 +1,4 @@
-# Rules of Prometheus about nodes and what runs on them. README.md says what to do for each.
+# Rules of Prometheus about nodes and what runs on them. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: down
     # More often than other rules, because these inhibit ServiceSilent. They must begin before it, and end after it.

@@ -1,4 +1,4 @@
-# Rules of Prometheus about the pooler. README.md says what to do for each.
+# Rules of Prometheus about the pooler. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: pgbouncer
     rules:

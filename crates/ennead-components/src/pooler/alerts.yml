@@ -1,4 +1,4 @@
-# Rules of Prometheus about the workers' poolers. README.md says what to do for each.
+# Rules of Prometheus about the workers' poolers. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: pooler
     rules:

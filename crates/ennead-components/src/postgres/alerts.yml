@@ -1,4 +1,4 @@
-# Rules of Prometheus about the database. README.md says what to do for each.
+# Rules of Prometheus about the database. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: postgres
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about every component with metrics. README.md says what to do for each.
+# Rules of Prometheus about every component with metrics. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: prometheus
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about the cache. README.md says what to do for each.
+# Rules of Prometheus about the cache. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: valkey
     rules:

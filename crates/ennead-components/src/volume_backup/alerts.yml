@@ -1,4 +1,4 @@
-# Rules of Prometheus about the backups of volumes. README.md says what to do for each.
+# Rules of Prometheus about the backups of volumes. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: volume-backup
     rules:

@@ -1,4 +1,4 @@
-# Rules of Prometheus about the volumes of applications. README.md says what to do for each.
+# Rules of Prometheus about the volumes of applications. docs/guide/runbooks.md says what to do for each.
 groups:
   - name: volumes
     rules:

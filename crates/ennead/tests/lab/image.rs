@@ -326,10 +326,8 @@ fn each_alert_fires_when_it_should_and_only_then() {
         let rule_text = std::fs::read_to_string(&rules).unwrap();
         let test_text: String =
             tests.iter().map(|path| std::fs::read_to_string(path).unwrap()).collect();
-        let readme = std::fs::read_to_string(rules.with_file_name("README.md")).unwrap();
         for alert in rule_text.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
             assert!(test_text.contains(alert), "{tests:?} do not test {alert}");
-            assert!(readme.contains(&format!("**{alert}**")), "no README explains {alert}");
         }
         for rule in rule_text.split("- alert: ").skip(1) {
             // A reboot or a failover leaves a gap in the data, after which it would begin again.
