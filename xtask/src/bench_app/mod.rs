@@ -1,7 +1,6 @@
-//! Measures how much load a small platform handles with a minimal application and with the CRM,
-//! and writes the page.
+//! Measures how much load a small platform handles with a minimal application and with the CRM.
+//! Prints tables.
 
-use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::process::{Command, Stdio};
 
@@ -11,7 +10,6 @@ use serde_json::Value;
 use crate::as_root;
 use crate::machine::machine;
 
-const PAGE: &str = "docs/reference/measurements-load.md";
 const DIR: &str = "target/bench-app";
 /// Requests a minute: the plan's rate, and steps around it.
 const RATES: [u32; 5] = [50_000, 100_000, 150_000, 200_000, 300_000];
@@ -67,54 +65,42 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 
     // A killed benchmark leaves its lab behind.
     output(&mut ennead(&["lab", "down"]))?;
-    let page = measure();
+    let measured = measure();
     let removed =
         if options.keep { Ok(String::new()) } else { output(&mut ennead(&["lab", "down"])) };
-    let page = page?;
-
-    let before = fs::read_to_string(PAGE).unwrap_or_default();
-    let handwritten = before.find("\n## What the figures mean").map_or("", |at| &before[at..]);
-    fs::write(PAGE, format!("{page}{handwritten}"))?;
-    println!("{page}");
+    measured?;
     removed.map(drop)
 }
 
-fn measure() -> anyhow::Result<String> {
+fn measure() -> anyhow::Result<()> {
     for command in [&["lab", "up"][..], &["up"], &["deploy"]] {
         output(&mut ennead(command))?;
     }
 
     let sources = add_sources()?;
 
-    let mut page = format!(
-        "# Measurements of load\n\nWritten by `cargo xtask bench app`. Two servers and the client share a machine with {}.\n\n\
-         ## Requests\n\nEach goes over HTTPS through the entry, with its default limits, from one of {} addresses. `apps/visits` makes one \
-         indexed query, with sessions or through the pooler. The CRM has 10,000 accounts, and gets [a mix of its pages](../../apps/crm/api/crm/load.py) \
-         from 200 users. The last columns are CPU time for one request, in microseconds.\n\n\
+    println!(
+        "{}; the last columns are CPU microseconds for one request\n\n\
          | application | a minute, asked | reached | failed | p50 | p99 | entry | application | route and pooler | PostgreSQL | logs | others | all |\n\
-         |---|---|---|---|---|---|---|---|---|---|---|---|---|\n",
-        machine()?,
-        SOURCES.len()
+         |---|---|---|---|---|---|---|---|---|---|---|---|---|",
+        machine()?
     );
 
     for (app, mode) in MODES {
-        page += &rows(mode, &RATES, &["--from", &sources, "--app", app, "/visits/last"])?;
+        print_rows(mode, &RATES, &["--from", &sources, "--app", app, "/visits/last"])?;
     }
     let [headers, requests] = prepare_the_crm()?;
     let files = ["--headers", &headers, "--requests", &requests];
-    page += &rows("CRM", &CRM_RATES, &[["--from", &sources, "--app", "crm-api"], files].concat())?;
+    print_rows("CRM", &CRM_RATES, &[["--from", &sources, "--app", "crm-api"], files].concat())?;
 
     // Dropped log lines cost little, and would make the figures look better than they are.
     let dropped =
         output(&mut on("data", "journalctl -qu systemd-journald -g ^Suppressed || true"))?;
     anyhow::ensure!(dropped.is_empty(), "the journal has dropped lines: {dropped}");
 
-    writeln!(
-        page,
-        "\n`apps/visits` on a bare PostgreSQL, without TLS, pooler and logs, takes {:.0} microseconds at {PLAN_RATE} a minute.",
-        bare()?
-    )?;
-    Ok(page + &connections(&sources)?)
+    println!("\nwithout the platform, at {PLAN_RATE} a minute: {:.0} microseconds", bare()?);
+    println!("\n{}", connections(&sources)?);
+    Ok(())
 }
 
 /// Gives this machine more addresses on the lab's link, which go with the lab. Returns them as a
@@ -146,9 +132,8 @@ fn prepare_the_crm() -> anyhow::Result<[String; 2]> {
     Ok(["headers", "requests"].map(|what| format!("{DIR}/{what}")))
 }
 
-/// Returns a row for each rate, up to the first that is not reached.
-fn rows(name: &str, rates: &[u32], arguments: &[&str]) -> anyhow::Result<String> {
-    let mut rows = String::new();
+/// Prints a row for each rate, up to the first that is not reached.
+fn print_rows(name: &str, rates: &[u32], arguments: &[&str]) -> anyhow::Result<()> {
     for &rate in rates {
         let report = load(arguments, rate, CONNECTIONS)?;
         let parts = report["cost"]["parts_us"].as_array().context("the drill reported no cost")?;
@@ -156,15 +141,12 @@ fn rows(name: &str, rates: &[u32], arguments: &[&str]) -> anyhow::Result<String>
         let cells = parts.iter().copied().chain([parts.iter().sum()]).map(|it| format!("{it:.0}"));
         let cells = cells.collect::<Vec<_>>().join(" | ");
 
-        let row = format!("| {name} | {rate} | {} | {cells} |", answer_cells(&report));
-        // A later step may fail, and then no page is written.
-        println!("{row}");
-        writeln!(rows, "{row}")?;
+        println!("| {name} | {rate} | {} | {cells} |", answer_cells(&report));
         if report["passed"] != true {
             break;
         }
     }
-    Ok(rows)
+    Ok(())
 }
 
 fn load(arguments: &[&str], rate: u32, connections: u32) -> anyhow::Result<Value> {
@@ -230,7 +212,7 @@ fn connections(sources: &str) -> anyhow::Result<String> {
     );
 
     Ok(format!(
-        "\n## Connections\n\n| open at once | requests a minute | failed | p50 | p99 | memory for each |\n|---|---|---|---|---|---|\n\
+        "| open at once | requests a minute | failed | p50 | p99 | memory for each |\n|---|---|---|---|---|---|\n\
          | 10,000 with HTTPS, over three load balancers | {} | {:.0} KiB in HAProxy |\n\
          | 1,500 database clients of one worker | | 0 of 15000 | | | {:.0} KiB in PgBouncer |\n",
         answer_cells(&report),

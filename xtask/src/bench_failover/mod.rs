@@ -1,16 +1,16 @@
 //! Measures how long writes stop after each fault, in a separate lab with latency between the
-//! sites. Writes the page after each row.
+//! sites. Prints a table.
 
-mod page;
 mod rows;
+mod table;
 
 use std::process::{Command, Stdio};
 
 use anyhow::Context as _;
 use ennead_model::{Catalogue, Fleet, SiteName, components};
-use page::{failed_line, line, page};
 use rows::{Row, SITE, chosen};
 use serde_json::Value;
+use table::{COLUMNS, failed_line, line};
 
 use crate::machine::machine;
 
@@ -26,12 +26,11 @@ pub(crate) struct Options {
     /// One-way latency between the first two sites, in milliseconds
     #[arg(long, default_value_t = 30)]
     latency_ms: u32,
-    /// Measure only these rows, for example power-loss,site-loss; the page keeps the others
+    /// Measure only these rows, for example power-loss,site-loss
     #[arg(long, value_delimiter = ',')]
     rows: Vec<String>,
 }
 
-const PAGE: &str = "docs/reference/measurements-failover.md";
 const EVIDENCE: &str = "target/evidence-failover";
 const LAB: &str = "bench-failover";
 /// How long writes may stop before a drill fails, in seconds. Shorter interruptions are only
@@ -40,7 +39,7 @@ const RTO_LIMIT_S: &str = "60";
 /// Exit status of a drill that ran but did not pass.
 const DRILL_FAILED: i32 = 6;
 
-/// Measures all rows and writes the page.
+/// Measures and prints all rows.
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let rows = chosen(&options.rows)?;
     let text = std::fs::read_to_string(&options.spec)?;
@@ -67,7 +66,7 @@ fn measure(options: &Options, rows: &[Row], fleet: &Fleet) -> anyhow::Result<()>
     ennead(options, &[&["lab", "up", "--pace", "fast"], flags.as_slice()].concat())?;
     ennead(options, &["up", "--json"])?;
 
-    let head = head(options)?;
+    println!("{}; {}\n\n{COLUMNS}", options.spec, machine()?);
     let mut failed = Vec::new();
     for row in rows {
         let measured =
@@ -78,8 +77,6 @@ fn measure(options: &Options, rows: &[Row], fleet: &Fleet) -> anyhow::Result<()>
         });
 
         println!("{line}");
-        let before = std::fs::read_to_string(PAGE).unwrap_or_default();
-        std::fs::write(PAGE, page(&head, &before, &line))?;
 
         // A failed drill may leave the platform unhealthy, and then the next one would refuse to
         // start.
@@ -133,19 +130,6 @@ fn distance(fleet: &Fleet, latency_ms: u32) -> Option<String> {
         [one, other, ..] if latency_ms > 0 => Some(format!("{one}:{other}={latency_ms}ms")),
         _ => None,
     }
-}
-
-fn head(options: &Options) -> anyhow::Result<String> {
-    Ok(format!(
-        "# Measurements of failover\n\n\
-         Written by `cargo xtask bench failover` on a machine with {}. `{}` ran in a separate lab. \
-         Latency is between its sites, one way.\n\n\
-         RTO is the longest time without an acknowledged write, for a client that writes every 50 ms through the load \
-         balancers. Every acknowledged write is read back afterwards. The goals are missed if p50 or p95 is too long, \
-         a write was lost, or a run failed or is missing. See [the drills](../guide/failover.md).\n",
-        machine()?,
-        options.spec
-    ))
 }
 
 /// Runs ennead and returns its output if that is JSON.

@@ -1,13 +1,11 @@
-//! Formats the page with the results.
-
-use std::collections::BTreeMap;
+//! Formats the table with the results.
 
 use anyhow::Context as _;
 use serde_json::Value;
 
-use super::rows::{ROWS, Row};
+use super::rows::Row;
 
-const COLUMNS: &str = "| fault | latency | runs | RTO p50 | p95 | max | goal p50 | goal p95 | acknowledged writes lost | goal lost | goals | date |\n|---|---|---|---|---|---|---|---|---|---|---|---|";
+pub(super) const COLUMNS: &str = "| fault | latency | runs | RTO p50 | p95 | max | goal p50 | goal p95 | acknowledged writes lost | goal lost | goals | date |\n|---|---|---|---|---|---|---|---|---|---|---|---|";
 
 /// Returns the line of a row, from the output of `ennead drill NAME --json`.
 pub(super) fn line(row: &Row, latency_ms: u32, summary: &Value) -> anyhow::Result<String> {
@@ -49,23 +47,6 @@ pub(super) fn failed_line(row: &Row, latency_ms: u32, why: &str) -> String {
     )
 }
 
-/// Returns the page with a new line. Keeps the other lines of the previous page if they were
-/// measured on the same machine with the same spec. Always keeps the handwritten sections below the
-/// table.
-pub(super) fn page(head: &str, before: &str, line: &str) -> String {
-    let (table, sections) = before.split_at(before.find("\n## ").unwrap_or(before.len()));
-    let old = table.strip_prefix(head).unwrap_or_default().lines();
-
-    let keyed = old.chain([line]).filter_map(|line| {
-        let mut cells = line.split('|').skip(1).map(str::trim);
-        let (fault, latency) = (cells.next()?, cells.next()?);
-        Some(((ROWS.iter().position(|row| row.fault == fault)?, latency), line))
-    });
-    let lines: Vec<&str> = keyed.collect::<BTreeMap<_, _>>().into_values().collect();
-
-    format!("{head}\n{COLUMNS}\n{}\n{sections}", lines.join("\n"))
-}
-
 fn first_cells(row: &Row, latency_ms: u32) -> String {
     format!("| {} | {latency_ms} ms | ", row.fault)
 }
@@ -75,6 +56,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::bench_failover::rows::ROWS;
 
     fn summary(p50: f64, max: f64, lost: u64) -> Value {
         json!({"passed": lost == 0, "runs_asked": 20, "runs": 20, "lost": lost, "acknowledged": 900,
@@ -98,18 +80,5 @@ mod tests {
 
         assert!(line(row, 30, &json!({})).is_err());
         assert!(failed_line(row, 30, "no\nanswer").contains("**not measured**: no answer"));
-    }
-
-    #[test]
-    fn a_page_grows_by_rows_and_drops_those_of_another_machine() {
-        let (near, far) =
-            ("| PostgreSQL killed | 0 ms | old |", "| PostgreSQL killed | 30 ms | old |");
-        let two = page("head\n", &page("head\n", "\n## Parts\n", far), near);
-        assert_eq!(two.lines().skip(4).collect::<Vec<_>>(), [near, far, "", "## Parts"]);
-
-        let newer = near.replace("old", "new");
-        assert_eq!(page("head\n", &two, &newer), two.replace(near, &newer));
-
-        assert!(!page("other head\n", &two, near).contains(far));
     }
 }
