@@ -4,7 +4,7 @@
 //! options. Orders, certificates, firewall rules, metrics and the lab image's package list are
 //! derived from these declarations. To add a component, add a directory, its `pub mod` line, one
 //! line in [`components!`] below, and its name in [`ennead_model::components`]; no other code has
-//! to change. `docs/component-spec.md` says what each component must provide.
+//! to change. `docs/design.md` says what each component must provide.
 //!
 //! The other files in this directory are shared parts: components use them, and they import no
 //! component. Only [`orders`] is above the components. Components use each other in one direction,

@@ -17,7 +17,7 @@ pub struct Disk {
 impl Disk {
     /// The hint for work that a disk has no room for.
     pub const MAKE_ROOM: &str =
-        "make room, and run the same command again; see docs/guide/import.md#disk-space";
+        "make room, and run the same command again; see docs/guide/database.md#disk-space";
 
     /// Measures the file system that has a path.
     pub async fn of(host: &dyn Host, path: &str) -> Result<Self, Error> {

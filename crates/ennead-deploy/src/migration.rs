@@ -315,7 +315,7 @@ impl Migration<'_> {
         if matches!(stop, Stop::Cancelled) {
             error = error.hint(format!(
                 "golang-migrate and Prisma must be told to forget the attempt: see \
-                 docs/reference/applications.md#migrations; `lock_timeout_s = 0` in [apps.{app}] \
+                 docs/guide/applications.md#migrations; `lock_timeout_s = 0` in [apps.{app}] \
                  lets queries wait instead"
             ));
         }

@@ -398,7 +398,7 @@ fn choose<'s>(spec: &'s Spec, names: &[AppName]) -> Result<Vec<&'s App>, Command
 
 fn no_applications() -> CommandError {
     CommandError::usage("the spec has no applications").hint(
-        "add [apps.NAME] with `source`, the directory of a Dockerfile; see docs/guide/deploy.md",
+        "add [apps.NAME] with `source`, the directory of a Dockerfile; see docs/guide/applications.md",
     )
 }
 

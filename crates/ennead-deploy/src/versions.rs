@@ -144,7 +144,7 @@ pub async fn scale(session: &Session, app: &AppName, replicas: u32) -> Result<()
         return Err(CommandError::usage(format!(
             "{app} has volumes, so it can have only one replica"
         ))
-        .hint("see docs/guide/volumes.md"));
+        .hint("see docs/guide/storage.md#volumes"));
     }
 
     let (option, deployment) = (format!("--replicas={replicas}"), format!("deployment/{app}"));

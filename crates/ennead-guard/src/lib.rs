@@ -5,7 +5,7 @@
 //! time, and returns commands. The types enforce the most important guarantee: no lease is revoked
 //! without a [`fence::RevokeOrder`], and only a [`fence::Confirmed`] can create one. A `Confirmed`
 //! proves that the cloud switched the server off and then reported it as `off`, or that the server
-//! no longer exists. See this crate's `README.md` and `docs/decisions/0008-fence-before-revoke.md`.
+//! no longer exists. See this crate's `README.md` and decision 0008 in `docs/design.md`.
 
 pub mod after_fence;
 pub mod config;

@@ -1,5 +1,5 @@
 //! Decides how the volumes of applications leave a dead worker. See
-//! `docs/decisions/0010-volumes-move-after-a-power-off.md`.
+//! decision 0010 in `docs/design.md`.
 //!
 //! Each step follows from the cloud's current state, so any guard can continue the work of another.
 

@@ -48,14 +48,14 @@ pub async fn require_a_primary(session: &Session, state: &Inventory) -> Result<(
     if let Some(late) = Late::find(&session.spec().fleet, &session.observe().await?) {
         return Err(CommandError::blocked(late.to_string())
             .hint(Late::HINT)
-            .hint("if it is lost for good, see docs/guide/recover.md"));
+            .hint("if it is lost for good, see docs/guide/restore.md"));
     }
 
     let message = "the database has no primary and cannot choose one: too many of its servers are \
                    deleted, and those that are left may lack the last writes";
     Err(CommandError::blocked(message)
         .hint(format!("`ennead database promote {first}` continues with the data on {first}"))
-        .hint("or see `ennead backup list` and docs/guide/recover.md"))
+        .hint("or see `ennead backup list` and docs/guide/restore.md"))
 }
 
 /// Returns a replica without a primary, if a database node has no server.

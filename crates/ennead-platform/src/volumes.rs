@@ -78,7 +78,7 @@ pub fn require_known(session: &Session, name: &VolumeName) -> Result<(), Command
 
     let names: Vec<&str> = in_spec.keys().map(|name| name.as_str()).collect();
     let hint = match names.as_slice() {
-        [] => "see docs/guide/volumes.md".to_owned(),
+        [] => "see docs/guide/storage.md#volumes".to_owned(),
         names => format!("volumes: {}", names.join(", ")),
     };
     Err(CommandError::usage(format!("no application has the volume {name}")).hint(hint))

@@ -43,7 +43,7 @@ pub(crate) fn read_apps(section: &Section<'_, '_>, fleet: &Fleet) -> BTreeMap<Ap
     for component in [components::REGISTRY, components::KUBERNETES, components::KUBELET] {
         if !section.is_empty() && fleet.running(component).next().is_none() {
             let message = format!("applications need the component {component}");
-            let hint = "add it to the components of a tier; see docs/guide/kubernetes.md";
+            let hint = "add it to the components of a tier; see docs/guide/applications.md#use-kubernetes-directly";
             section.note(Finding::error("apps-without", section.path(), message).hint(hint));
         }
     }
@@ -195,7 +195,8 @@ fn read_replicas(table: &Section<'_, '_>, fleet: &Fleet, has_volumes: bool) -> u
     let follows_workers = table.value("replicas").and_then(|it| it.as_str()) == Some("workers");
     if has_volumes && (replicas > Some(1) || follows_workers) {
         let message = "an application with volumes has only one replica";
-        let hint = "remove `replicas`, or keep its files in a bucket; see docs/guide/volumes.md";
+        let hint =
+            "remove `replicas`, or keep its files in a bucket; see docs/guide/storage.md#volumes";
         table.note(Finding::error("app-volume", table.place("replicas"), message).hint(hint));
     }
     replicas.unwrap_or(if has_volumes { 1 } else { REPLICAS })

@@ -69,7 +69,7 @@ pub(crate) fn read_bucket_name(
     let name = buckets.get(text).map(|bucket| bucket.name.clone());
     if name.is_none() {
         let hint = if buckets.is_empty() {
-            format!("add [buckets.{text:.63}]; see docs/guide/files.md")
+            format!("add [buckets.{text:.63}]; see docs/guide/storage.md#buckets")
         } else {
             did_you_mean(text, "buckets", buckets.keys().map(AsRef::as_ref))
         };

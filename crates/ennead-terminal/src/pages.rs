@@ -7,7 +7,7 @@ use ennead_host::environment;
 /// The path of the HTML documentation in a package or archive, relative to its prefix.
 pub const SITE: &str = "share/doc/ennead/html";
 
-/// Replaces each path such as `docs/guide/files.md` with the URL of the installed page. In a
+/// Replaces each path such as `docs/guide/storage.md` with the URL of the installed page. In a
 /// checkout, the paths are right as they are.
 pub fn locate(text: &str) -> Cow<'_, str> {
     if !text.contains("docs/") {

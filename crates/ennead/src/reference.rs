@@ -145,16 +145,8 @@ fn commands(page: &str) -> Vec<String> {
 #[expect(clippy::disallowed_methods, reason = "a test that reads the documentation")]
 fn every_command_in_the_documentation_is_valid() {
     let root = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
-    let pages = [
-        "docs/*.md",
-        "docs/guide/*.md",
-        "docs/reference/applications.md",
-        "docs/reference/database.md",
-        "docs/reference/supabase.md",
-        "README.md",
-        "lab/README.md",
-        "crates/*/src/*/README.md",
-    ];
+    let pages =
+        ["docs/*.md", "docs/guide/*.md", "README.md", "lab/README.md", "crates/*/src/*/README.md"];
     let pages = pages.iter().flat_map(|pages| glob::glob(&format!("{root}/{pages}")).unwrap());
 
     let (mut tried, mut invalid) = (0, Vec::new());

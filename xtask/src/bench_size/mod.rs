@@ -1,5 +1,5 @@
 //! Measures backups, restores and a new replica at several sizes of a database, and prints the rows
-//! of `docs/reference/measurements-backups.md`.
+//! of `docs/reference/measurements.md#backups-and-restores`.
 
 mod platform;
 

@@ -68,7 +68,7 @@ fn check_bucket(context: &Context<'_>) -> Option<Finding> {
     let name = context.options.backup.bucket.as_ref()?;
     let Some(backups) = fleet.buckets.get(name) else {
         let message = format!("there is no bucket \"{name}\"");
-        let hint = format!("add [buckets.{name}]; see docs/guide/files.md");
+        let hint = format!("add [buckets.{name}]; see docs/guide/storage.md#buckets");
         return Some(Finding::error("unknown-name", place, message).hint(hint));
     };
 

@@ -126,6 +126,6 @@ fn needs_zone(context: &Context<'_>, host: &str, place: &str) -> Option<Finding>
         "{host} needs its DNS zone in your Hetzner project: a public CA issues a wildcard \
          certificate only after a DNS challenge"
     );
-    let hint = "see docs/guide/entry.md#your-domain; with `acme_contact`, `ennead check --live` says if it is missing";
+    let hint = "see docs/guide/production.md#your-domain; with `acme_contact`, `ennead check --live` says if it is missing";
     Some(Finding::note("wildcard-zone", format!("{place}.host"), message).hint(hint))
 }

@@ -1,7 +1,7 @@
 //! How many connections the public HAProxy takes, and what one client address may have of them.
 //!
 //! Everything follows from the node's memory. The measurements behind the figures are in
-//! `docs/reference/measurements-load.md`.
+//! `docs/reference/measurements.md#load`.
 
 use ennead_model::Node;
 

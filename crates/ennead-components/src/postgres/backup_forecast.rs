@@ -1,6 +1,6 @@
 //! What follows from `expected_gb` for backups: the room that they need, and how long copies take.
 //!
-//! `docs/reference/database.md` explains the arithmetic. Sizes are in GB, and rates in MB of the
+//! `docs/guide/database.md` explains the arithmetic. Sizes are in GB, and rates in MB of the
 //! database a second.
 
 use ennead_model::entry::VOLUME_GB;
@@ -29,7 +29,7 @@ const CHANGE_PERCENT: u64 = 1;
 /// Assumed: a day's WAL has each changed page once in full, and as much again in changes.
 const WAL_PERCENT: u64 = 2 * CHANGE_PERCENT;
 
-const GUIDE: &str = "docs/reference/database.md#disk-sizes";
+const GUIDE: &str = "docs/guide/database.md#disk-sizes";
 
 /// What a repository on a node holds when it is fullest.
 struct Held {

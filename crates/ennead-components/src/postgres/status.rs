@@ -99,7 +99,7 @@ const PAUSED: &str = "it was paused because the disk was nearly full";
 impl Subscription {
     fn describe(&self) -> String {
         let state = match self.silent_s {
-            _ if self.is_paused => format!("{PAUSED}; see docs/guide/import.md#disk-space"),
+            _ if self.is_paused => format!("{PAUSED}; see docs/guide/database.md#disk-space"),
             None => "it is not connected".to_owned(),
             _ if self.is_copying => "tables are being copied".to_owned(),
             Some(seconds) => format!("the last message from there is {seconds} s old"),
@@ -176,7 +176,7 @@ impl InstanceStatus for Status {
         }
         for database in self.checksums.databases.values() {
             own.push(format!(
-                "{} has damaged pages; see docs/reference/database.md#repair-damage",
+                "{} has damaged pages; see docs/guide/database.md#repair-damage",
                 database.name
             ));
         }

@@ -61,7 +61,7 @@ pub(super) fn warnings(databases: &[Surveyed<Risks>]) -> Vec<String> {
     for Surveyed { database, found } in databases {
         let mut warn = |what: String| {
             warnings.push(format!(
-                "the hourly check of {database} {what}; see docs/reference/database.md#repair-damage"
+                "the hourly check of {database} {what}; see docs/guide/database.md#repair-damage"
             ));
         };
         match found {

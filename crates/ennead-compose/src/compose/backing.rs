@@ -340,7 +340,7 @@ impl Backing<'_> {
             table.ask(format!(
                 "{server} had wal_level=logical, but an application's login cannot read changes \
                  here: the program that does needs a slot, a role and a publication, as \
-                 docs/reference/database.md#change-data-capture shows for Debezium"
+                 docs/guide/database.md#change-data-capture shows for Debezium"
             ));
         }
 

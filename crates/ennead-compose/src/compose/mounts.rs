@@ -180,7 +180,7 @@ impl Compose<'_> {
         self.project.refuse_taken("volumes", &name, table);
         table.note(
             "volumes start empty, with 10 GB each, and get no replication: see \
-             docs/guide/volumes.md",
+             docs/guide/storage.md#volumes",
         );
         table.volumes.insert(name, target.to_owned());
     }

@@ -16,7 +16,7 @@ use super::request::{Cause, Failure, Key, Sender};
 const REFUSALS: [&str; 3] = ["AccessDenied", "InvalidAccessKeyId", "Unauthorized"];
 const WAY_OUT: &str = "to go on without this test, add --allow-open-backups";
 const LIST: &str = "?list-type=2&max-keys=1";
-const GUIDE: &str = "see docs/guide/recover.md#lock-the-bucket";
+const GUIDE: &str = "see docs/guide/restore.md#lock-the-bucket";
 
 /// Returns the bucket with the backups, unless the lab only simulates servers: it has no buckets
 /// then, and must not reach the provider.
@@ -67,7 +67,7 @@ pub async fn refuse_key(
                 key.of.name
             );
             let hint = "move the backups' bucket to another project, with a key from there; \
-                        see docs/guide/files.md#keep-backups-in-another-project";
+                        see docs/guide/restore.md#keep-backups-in-a-bucket";
             Failure::new(Cause::OpenBackups, &format!("bucket {name}"), &why, hint)
         }
         Ok(other) => other.refusal(&what, backups, key),

@@ -61,7 +61,7 @@ pub(super) async fn check(
 
 fn finding(place: String, domain: &str, servers: &str, lost: Option<&[String]>) -> Finding {
     let advice = "set dns and make_zone to a spare domain, and point your names to it with CNAME records: \
-                see docs/guide/entry.md#your-domain";
+                see docs/guide/production.md#your-domain";
     if let Some(lost @ [_, ..]) = lost {
         let message = format!(
             "{domain} is in use: pointing its name servers to Hetzner would lose {}, and maybe \

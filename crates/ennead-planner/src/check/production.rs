@@ -79,7 +79,7 @@ fn example_names(spec: &Spec) -> Vec<Finding> {
     let finding = |(place, name): (String, &str)| {
         RESERVED.iter().find(|domain| relative(name, domain).is_some())?;
         let message = format!("{name} is reserved for examples, so you cannot own it");
-        let hint = "use a domain of yours; see docs/guide/entry.md#your-domain";
+        let hint = "use a domain of yours; see docs/guide/production.md#your-domain";
         Some(Finding::error("example-domain", place, message).hint(hint))
     };
     names.into_iter().filter_map(finding).collect()

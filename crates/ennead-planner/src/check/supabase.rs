@@ -7,7 +7,7 @@ pub(super) fn check_supabase(fleet: &Fleet) -> Vec<Finding> {
     let mut findings = fleet.apps.get(AUTH).map_or_default(check_auth);
     if fleet.apps.contains_key(REST) && !fleet.apps.contains_key(STORAGE) {
         let message = "storage does not run, because there is no bucket for it";
-        let hint = "add one to [buckets]; see docs/guide/files.md";
+        let hint = "add one to [buckets]; see docs/guide/storage.md#buckets";
         findings.push(Finding::note("supabase-storage", "supabase", message).hint(hint));
     }
     findings

@@ -180,7 +180,7 @@ fn no_zone(entry: &Entry, dns: &EntryDns) -> Blocked {
         why: "your Hetzner project has no DNS zone for it".to_owned(),
         hint: format!(
             "use a name in a spare domain, and set make_zone in [entries.{}] to that domain; see \
-             docs/guide/entry.md#your-domain",
+             docs/guide/production.md#your-domain",
             entry.name
         ),
         destroys: None,
@@ -303,7 +303,7 @@ fn refuse_volume(
             Origin::Database | Origin::Scratch => {
                 format!("keep {node} in {there}, or give the node another name")
             }
-            Origin::App(_) => "see docs/guide/volumes.md#move-to-another-location".to_owned(),
+            Origin::App(_) => "see docs/guide/storage.md#move-to-another-location".to_owned(),
         };
         return Some(Blocked::new(what, why, hint));
     }

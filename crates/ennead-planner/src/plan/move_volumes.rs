@@ -93,7 +93,7 @@ pub(super) fn gather_plan(input: &PlanInput<'_>) -> Plan {
             let why = format!(
                 "it is mounted together with a volume in {location}, and cannot move there"
             );
-            let hint = "see docs/guide/volumes.md#move-to-another-location";
+            let hint = "see docs/guide/storage.md#move-to-another-location";
             steps.blocked.push(Blocked::new(format!("volume/{volume}"), why, hint));
         } else if let Some(target) = steps.candidates(&group).first().copied() {
             steps.move_group(target, &group, target, false);

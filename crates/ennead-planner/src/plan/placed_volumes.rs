@@ -94,7 +94,7 @@ impl<'a> Placement<'a> {
             what: format!("volume/{name}"),
             why: format!("it cannot leave {location}, and the spec has no worker there"),
             hint: format!(
-                "keep a worker in {location}, or see docs/guide/volumes.md#move-to-another-location"
+                "keep a worker in {location}, or see docs/guide/storage.md#move-to-another-location"
             ),
             destroys: None,
         }

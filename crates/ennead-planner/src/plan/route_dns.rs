@@ -98,6 +98,6 @@ fn zone_of<'a>(input: &PlanInput<'a>, name: &'a str) -> Option<(&'a str, &'a str
 fn no_zone(wildcard: &str) -> Blocked {
     let why = "your Hetzner project has no DNS zone for it, so the CA's DNS challenge cannot be \
                answered";
-    let hint = "list the names in `host` one by one, or see docs/guide/entry.md#your-domain";
+    let hint = "list the names in `host` one by one, or see docs/guide/production.md#your-domain";
     Blocked::new(format!("certificate/{wildcard}"), why, hint)
 }

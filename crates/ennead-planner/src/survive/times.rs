@@ -220,7 +220,7 @@ pub(super) fn elect(settings: &Settings) -> Formula {
 /// Returns the time of a planned switchover.
 #[must_use]
 pub(super) fn switchover() -> Formula {
-    // Source of both: `docs/reference/measurements-failover.md`, "Switchovers".
+    // Source of both: `docs/reference/measurements.md#switchovers`.
     let transactions = fixed("open transactions end", 0, 3000, "the poolers");
     let handover = fixed("the primary hands its lease over", 2000, 2000, "Patroni");
     let terms = vec![transactions, handover, promotion(), mark_up()];

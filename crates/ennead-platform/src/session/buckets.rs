@@ -64,6 +64,6 @@ pub(super) async fn serve_in_lab(
     let served =
         tell_while("installing and starting the lab's S3 server", lab.serve_s3(&settings)).await;
     served.map_err(|error| {
-        CommandError::from_error(Exit::Blocked, &error).hint("see docs/guide/files.md#in-the-lab")
+        CommandError::from_error(Exit::Blocked, &error).hint("see docs/guide/storage.md#in-the-lab")
     })
 }

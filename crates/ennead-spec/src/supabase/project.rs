@@ -88,7 +88,7 @@ impl Project {
 
         if !has_storage && lookup(&self.config, "storage.buckets").is_some() {
             let message = "config.toml has buckets, but storage does not run";
-            let hint = "add a bucket for it to [buckets]; see docs/guide/files.md";
+            let hint = "add a bucket for it to [buckets]; see docs/guide/storage.md#buckets";
             findings.push(Finding::warning("supabase-buckets", PROJECT_KEY, message).hint(hint));
         }
         findings

@@ -32,7 +32,7 @@ async fn list(session: &Session, json: bool) -> Result<(), CommandError> {
     if json {
         ui::json(&all);
     } else if all.is_empty() {
-        ui::say("No application has a volume; see docs/guide/volumes.md.");
+        ui::say("No application has a volume; see docs/guide/storage.md#volumes.");
     } else {
         let rows = all.iter().map(|found| row(&session.spec().fleet, found)).collect();
         ui::table(

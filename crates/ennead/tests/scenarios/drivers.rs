@@ -89,7 +89,7 @@ fn expect_the_guides_rows(lab: &TestLab, app: &str, mode: &str) {
 }
 
 fn rows_of_the_guide(mode: &str) -> String {
-    let guide = std::fs::read_to_string(in_repository("docs/reference/database.md")).unwrap();
+    let guide = std::fs::read_to_string(in_repository("docs/guide/database.md")).unwrap();
     let (_, section) = guide.split_once("# Sessions or a pooler\n").unwrap();
     let section = section.split("\n#").next().unwrap();
     section.split_inclusive('\n').filter(|line| line.starts_with(&format!("| {mode} |"))).collect()

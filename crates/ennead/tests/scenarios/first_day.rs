@@ -170,7 +170,7 @@ fn expire(lab: &TestLab) {
     lab.run("backup verify").succeeds();
 }
 
-/// Follows "Lock the bucket" in `docs/guide/recover.md`.
+/// Follows "Lock the bucket" in `docs/guide/restore.md`.
 fn lose_everything(lab: &TestLab) {
     sql(lab, "INSERT INTO notes VALUES ('me too')");
     let segment = sql(lab, "SELECT pg_walfile_name(pg_switch_wal())");

@@ -181,7 +181,7 @@ fn why_unreadable(stanzas: &[Stanza]) -> Option<&str> {
 pub(crate) fn unreadable(why: &str) -> ComponentError {
     failure(format!(
         "a list of backups cannot be read: {why:.300}; if the repository is slow or down, try again, \
-         and otherwise see docs/guide/recover.md#the-list-cannot-be-read"
+         and otherwise see docs/guide/restore.md#the-list-cannot-be-read"
     ))
 }
 

@@ -9,7 +9,7 @@
 //! visitors.rs    browsers, whose requests call a service and write to the database
 //! cases/         single stories, and every fault on every preset
 //! ```
-//! The same seed gives the same run. `docs/reference/simulation.md` says where the models are
+//! The same seed gives the same run. `docs/design.md#the-simulation` says where the models are
 //! kinder than the real programs.
 #![expect(clippy::unwrap_used, clippy::panic, reason = "only tests use this")]
 

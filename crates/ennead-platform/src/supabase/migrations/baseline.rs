@@ -53,7 +53,7 @@ impl Migrations {
                     baseline.file,
                     applied.len()
                 ))
-                .hint("to keep its data, deploy without `baseline` and without the dump in `migrations`; to start again, see docs/reference/supabase.md#a-dump-as-the-baseline"));
+                .hint("to keep its data, deploy without `baseline` and without the dump in `migrations`; to start again, see docs/guide/supabase.md#a-dump-as-the-baseline"));
             }
         }
         Ok(self.files.iter().filter(is_missing).collect())

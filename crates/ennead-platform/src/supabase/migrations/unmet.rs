@@ -124,7 +124,7 @@ impl Need {
             ),
             Self::Setting(what) => (
                 format!("changes the setting {what}, which a migration cannot do in this way"),
-                "see docs/reference/supabase.md#settings-in-migrations for what it can",
+                "see docs/guide/supabase.md#settings-in-migrations for what it can",
             ),
             Self::Schemas(names) => (
                 format!("sets pgrst.db_schemas to {names:?}, which has no effect here"),
@@ -132,7 +132,7 @@ impl Need {
             ),
             Self::SecretSetting(name) => (
                 format!("stores {name}, which every application with a database can read"),
-                "if it is a secret, use Vault: see docs/reference/supabase.md#vault",
+                "if it is a secret, use Vault: see docs/guide/supabase.md#vault",
             ),
             Self::Superuser(statement) => (
                 format!("has {statement}, which needs a superuser"),
@@ -140,11 +140,11 @@ impl Need {
             ),
             Self::Functions(name) => (
                 format!("uses {name}, which has no functions here"),
-                "see docs/reference/supabase.md#what-is-missing",
+                "see docs/guide/supabase.md#what-is-missing",
             ),
             Self::Storage => (
                 "uses the tables of storage, which does not run without a bucket".to_owned(),
-                "add one to [buckets]; see docs/guide/files.md",
+                "add one to [buckets]; see docs/guide/storage.md#buckets",
             ),
             Self::CloudAddress => (
                 "contains a supabase.co address, so its requests would still go there".to_owned(),

@@ -151,7 +151,7 @@ fn hint(code: &str, statement: &str, migration: &Migration) -> Option<&'static s
             "add the extension to `extensions` in [supabase], and run `ennead up`; if `ennead check` does not know it, remove the statement",
         ),
         _ if OTHER_SCHEMA.contains(&code) && migration.replaces.is_empty() => Some(
-            "if the project's history does not replay on an empty database, see docs/reference/supabase.md#a-dump-as-the-baseline",
+            "if the project's history does not replay on an empty database, see docs/guide/supabase.md#a-dump-as-the-baseline",
         ),
         _ => None,
     }

@@ -167,7 +167,7 @@ impl Project {
             format!("the baseline {} needs an empty database, but this one has tables", dump.file);
         Err(CommandError::failed(message)
             .hint("to keep them, add its version and all older ones to supabase_migrations.schema_migrations")
-            .hint("to start again, see docs/reference/supabase.md#a-dump-as-the-baseline"))
+            .hint("to start again, see docs/guide/supabase.md#a-dump-as-the-baseline"))
     }
 
     /// Fails before the first migration if a later one is certain to fail.

@@ -344,7 +344,7 @@ async fn read_source() -> Result<Source, CommandError> {
 
     let source = Source::from_url(url.expose_secret()).map_err(|error| {
         CommandError::usage(format!("standard input: {error}"))
-            .hint("see docs/guide/import.md; to import a dump, name its file after the database")
+            .hint("see docs/guide/database.md#import-a-database; to import a dump, name its file after the database")
     })?;
     if !source.is_verified() {
         ui::say("The source's certificate is not verified, as its `sslmode` says.");

@@ -1,4 +1,4 @@
-//! Single faults that once went wrong. `docs/reference/failover-bugs.md` lists them.
+//! Single faults, each with one rule that must hold.
 
 use super::super::network::Fault;
 use super::{Layout, Simulation, seconds};
