@@ -21,8 +21,8 @@ pub enum Reach {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Verdict {
-    /// The node has not answered since this observer started, so the observer itself may
-    /// be cut off.
+    /// The observer has no opinion. Either the node has not answered since the observer started, so
+    /// the observer itself may be cut off, or the observer was late while it waited for answers.
     Unknown,
     /// The node answered the last probe.
     Alive,
@@ -36,35 +36,49 @@ pub enum Verdict {
     },
 }
 
+impl Verdict {
+    pub fn is_silent(self) -> bool {
+        matches!(self, Self::Silent { .. })
+    }
+}
+
 /// One observer's view of one node.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct Detector {
     reached_at_ms: Option<u64>,
     misses: u32,
+    /// Those of the misses that the observer's own lateness may have caused.
+    excused: u32,
 }
 
 impl Detector {
-    /// Takes the result of a probe that was sent at `sent_ms`.
+    /// Takes the result of a probe that was sent at `sent_ms`. `is_late` says that the observer
+    /// itself has not been running on time.
     ///
     /// # Guarantees
     /// A probe whose result was lost does not count. Silence is measured from the time at which the
     /// last answered probe was *sent*, so a late answer does not make it look shorter.
-    pub fn probed(&mut self, sent_ms: u64, reach: Reach) {
+    pub fn probed(&mut self, sent_ms: u64, reach: Reach, is_late: bool) {
         match reach {
             Reach::Reached => {
-                self.misses = 0;
+                (self.misses, self.excused) = (0, 0);
                 self.reached_at_ms = Some(self.reached_at_ms.unwrap_or(0).max(sent_ms));
             }
-            Reach::Silent => self.misses = self.misses.saturating_add(1),
+            Reach::Silent => {
+                self.misses = self.misses.saturating_add(1);
+                self.excused = self.excused.saturating_add(u32::from(is_late));
+            }
         }
     }
 
     pub fn verdict(&self, now_ms: u64, timing: &Timing) -> Verdict {
         match self.reached_at_ms {
             None => Verdict::Unknown,
-            Some(at) if self.misses >= timing.misses => {
+            Some(at) if self.misses - self.excused >= timing.misses => {
                 Verdict::Silent { for_ms: now_ms.saturating_sub(at) }
             }
+            // A suspicion would keep punctual observers from deciding.
+            Some(_) if self.misses >= timing.misses => Verdict::Unknown,
             Some(_) if self.misses > 0 => Verdict::Suspect,
             Some(_) => Verdict::Alive,
         }
@@ -79,7 +93,7 @@ mod tests {
         let mut detector = Detector::default();
         let mut now = 0;
         for probe in probes {
-            detector.probed(now, *probe);
+            detector.probed(now, *probe, false);
             now += 300;
         }
 

@@ -3,7 +3,10 @@
 //! Each guard exchanges numbered heartbeats with all other nodes. Gaps in the numbers show lost
 //! packets, and a busy node causes none: its heartbeats are only late. Each heartbeat says how its
 //! sender hears the others, so every node knows the links without etcd, which a bad network may cut
-//! off. Heartbeats are small, so a large packet follows every fourth.
+//! off. Heartbeats are small, so a large packet follows every second one.
+//!
+//! While nothing is lost, a node sends one heartbeat a second, and another one whenever it has news.
+//! Judging a lossy link takes many more, so a node that misses a packet asks all others to hurry.
 
 mod blame;
 
@@ -14,13 +17,15 @@ use serde::{Deserialize, Serialize};
 
 use blame::{Blame, Link, Report};
 
-/// Time between two heartbeats, in milliseconds.
+/// Time between two heartbeats in a hurry, in milliseconds.
 pub const EVERY_MS: u64 = 250;
+/// Time between two heartbeats otherwise.
+pub const CALM_EVERY_MS: u64 = 1_000;
 /// The content of a UDP packet of 1420 bytes, which is the MTU of the tunnels between sites. It is
 /// never fragmented, so nobody can fake its loss by filling a node's cache of fragments.
 pub static MTU_PROBE: [u8; 1392] = [0; 1392];
 /// Heartbeats from one [`MTU_PROBE`] to the next.
-const PROBE_EVERY: u64 = 4;
+const PROBE_EVERY: u64 = 2;
 /// A link drops large packets if this many heartbeats have arrived since the last probe.
 const WITHOUT_PROBE_MAX: u64 = 4 * PROBE_EVERY;
 /// After this time without a heartbeat, a link is silent, and its sender's report no longer counts.
@@ -31,18 +36,18 @@ const LOSSY: u32 = 5;
 const LASTING_MS: u64 = 10_000;
 
 /// What a node sends to the others.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Heartbeat {
     number: u64,
-    /// Without the nodes that it has never heard: they may be new, or of an older version.
+    /// Without the nodes that it has never heard: they may be new.
     hears: BTreeMap<NodeName, Link>,
     disk_stalls: bool,
-    #[serde(default)]
     room: Room,
-    /// The nodes whose heartbeats it gets, but not their probes. `None` from a guard that
-    /// is too old to send probes.
+    /// The nodes whose heartbeats it gets, but not their probes.
+    no_probes_from: BTreeSet<NodeName>,
+    /// Whether it has missed a packet recently.
     #[serde(default)]
-    no_probes_from: Option<BTreeSet<NodeName>>,
+    asks_to_hurry: bool,
 }
 
 /// How much space is free on the disk of a node's database.
@@ -74,6 +79,15 @@ impl Room {
 }
 
 impl Heartbeat {
+    // Here and not in the daemon, because this crate is optimised in every profile.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_default()
+    }
+
+    pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        serde_json::from_slice(bytes).ok()
+    }
+
     /// Returns whether to send an [`MTU_PROBE`] after it.
     pub fn is_probe_due(&self) -> bool {
         self.number.is_multiple_of(PROBE_EVERY)
@@ -97,6 +111,8 @@ pub struct Heartbeats {
     guards: BTreeSet<NodeName>,
     senders: BTreeMap<NodeName, Sender>,
     blame: Blame,
+    /// When [`Self::beat`] was last called.
+    judged_ms: Option<u64>,
     /// The room on this node's own disk.
     pub room: Room,
     /// Since when each link has dropped large packets, by its two ends in order.
@@ -105,8 +121,15 @@ pub struct Heartbeats {
 
 impl Heartbeats {
     pub fn new(own: NodeName, guards: BTreeSet<NodeName>) -> Self {
-        let (senders, small_mtu) = (BTreeMap::new(), BTreeMap::new());
-        Self { own, guards, senders, blame: Blame::default(), room: Room::default(), small_mtu }
+        Self {
+            own,
+            guards,
+            senders: BTreeMap::new(),
+            blame: Blame::default(),
+            judged_ms: None,
+            room: Room::default(),
+            small_mtu: BTreeMap::new(),
+        }
     }
 
     /// Takes another node's heartbeat.
@@ -120,7 +143,7 @@ impl Heartbeats {
                     2 => sender.lost << 2 | 0b10,
                     _ => sender.lost << 3 | 0b110,
                 };
-                (lost, sender.without_probe + u64::from(heartbeat.no_probes_from.is_some()))
+                (lost, sender.without_probe + 1)
             }
             Some(sender) => (sender.lost, 0),
             None => (0, 0),
@@ -135,9 +158,47 @@ impl Heartbeats {
         }
     }
 
-    /// Judges all nodes, and returns the heartbeat to send. Call it every [`EVERY_MS`].
-    pub fn beat(&mut self, now_ms: u64, disk_stalls: bool) -> Heartbeat {
+    /// Judges all nodes, and returns the heartbeat to send, if one is due. Call it every
+    /// [`EVERY_MS`].
+    pub fn beat(&mut self, now_ms: u64, disk_stalls: bool) -> Option<Heartbeat> {
+        let is_late = self.excuse_own_pause(now_ms);
+        let is_hurried = !is_late && self.recent(now_ms).any(|(_, it)| it.asks_to_hurry);
+
+        let mut heartbeat = self.describe(now_ms, disk_stalls);
+        let mut is_due = true;
+        if let Some(own) = self.senders.get(&self.own) {
+            heartbeat.number = own.last.number;
+            let is_old = now_ms + EVERY_MS / 2 >= own.at_ms + CALM_EVERY_MS;
+            is_due = is_old || is_hurried || heartbeat != own.last;
+            heartbeat.number += 1;
+        }
+        if is_due {
+            self.received(now_ms, self.own.clone(), heartbeat.clone());
+        }
+
+        self.judge(now_ms);
+        is_due.then_some(heartbeat)
+    }
+
+    /// Returns whether this process was not running for a while. That time does not count as the
+    /// others' silence, because their heartbeats may be waiting to be read.
+    fn excuse_own_pause(&mut self, now_ms: u64) -> bool {
+        let last_ms = self.judged_ms.replace(now_ms).unwrap_or(now_ms);
+        let pause_ms = now_ms.saturating_sub(last_ms + EVERY_MS);
+        if pause_ms < EVERY_MS {
+            return false;
+        }
+
+        for (_, sender) in self.senders.iter_mut().filter(|(node, _)| **node != self.own) {
+            sender.at_ms = now_ms.min(sender.at_ms + pause_ms);
+        }
+        true
+    }
+
+    /// Returns what this node has to say, with the number 0.
+    fn describe(&self, now_ms: u64, disk_stalls: bool) -> Heartbeat {
         let (mut hears, mut no_probes_from) = (BTreeMap::new(), BTreeSet::new());
+        let mut asks_to_hurry = false;
         for (node, sender) in self.senders.iter().filter(|(node, _)| **node != self.own) {
             let link = match sender.lost.count_ones() {
                 _ if now_ms.saturating_sub(sender.at_ms) >= SILENT_MS => Link::Silent,
@@ -150,12 +211,14 @@ impl Heartbeats {
             if link < Link::Lossy && sender.without_probe >= WITHOUT_PROBE_MAX {
                 no_probes_from.insert(node.clone());
             }
+            // More heartbeats would not help with a silent link.
+            let has_missed = sender.lost != 0 || sender.without_probe > PROBE_EVERY;
+            asks_to_hurry |= has_missed && link != Link::Silent;
         }
-        let number = self.senders.get(&self.own).map_or(0, |own| own.last.number + 1);
-        let no_probes_from = Some(no_probes_from);
-        let heartbeat = Heartbeat { number, hears, disk_stalls, room: self.room, no_probes_from };
-        self.received(now_ms, self.own.clone(), heartbeat.clone());
+        Heartbeat { number: 0, hears, disk_stalls, room: self.room, no_probes_from, asks_to_hurry }
+    }
 
+    fn judge(&mut self, now_ms: u64) {
         let reports = self.reports(now_ms);
         let mut small_mtu = BTreeMap::new();
         for report in reports.iter().filter(|report| report.drops_large) {
@@ -167,7 +230,6 @@ impl Heartbeats {
         let culprits = blame::culprits(&reports, &self.guards);
         self.small_mtu = small_mtu;
         self.blame.update(now_ms, culprits);
-        heartbeat
     }
 
     /// Returns the milliseconds since a node's last heartbeat; `None` if it has sent none.
@@ -217,8 +279,7 @@ impl Heartbeats {
         let mut reports = Vec::new();
         for (by, heartbeat) in self.recent(now_ms) {
             for (of, link) in &heartbeat.hears {
-                let drops_large =
-                    heartbeat.no_probes_from.as_ref().is_some_and(|it| it.contains(of));
+                let drops_large = heartbeat.no_probes_from.contains(of);
                 if self.guards.contains(by) || self.guards.contains(of) {
                     reports.push(Report { by, of, link: *link, drops_large });
                 }

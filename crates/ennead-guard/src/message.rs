@@ -19,6 +19,10 @@ use crate::words::{ActionId, Holder, Request, ServerId, Term};
 pub enum Event {
     /// Time has passed. Expected at least every `probe_every_ms`.
     Tick,
+    /// The primary or the leading guard may have changed, so the next read should not wait.
+    Changed,
+    /// This guard's last vote may not be in etcd: its write failed, or its lease has ended.
+    VoteLost,
     /// A probe that was sent at `sent_ms` ended.
     Probed {
         /// The probed node.

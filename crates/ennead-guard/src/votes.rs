@@ -51,7 +51,7 @@ pub struct Ballot {
     pub observer: NodeName,
     /// Its failure domain.
     pub domain: Domain,
-    /// Whether the observer belongs to the majority: its vote says so and is recent.
+    /// Whether the observer belongs to the majority: see [`VoteBook`].
     pub in_majority: bool,
     pub verdict: Verdict,
 }
@@ -170,7 +170,9 @@ pub fn is_dead(
 ///
 /// # Guarantees
 /// Does not rely on other machines' clocks: a vote is as old as the last read that did not contain
-/// it. Votes in the first read have no age, and do not count until they change.
+/// it. A vote that a node is silent counts only while it is recent, so one from the first read does
+/// not count until it changes. Other votes can only prevent a fence. They count while they exist,
+/// which is as long as the majority renews their observer's lease.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct VoteBook {
     read_at_ms: Option<u64>,
@@ -207,12 +209,13 @@ impl VoteBook {
             let Some(domain) = observers.get(&vote.observer) else { continue };
             let age_ms = born_ms.map(|at| now_ms.saturating_sub(at));
             let fresh = age_ms.is_some_and(|age| age <= timing.vote_max_age_ms);
+            let verdict = vote.verdicts.get(node).copied().unwrap_or(Verdict::Unknown);
 
             ballots.push(Ballot {
                 observer: vote.observer.clone(),
                 domain: domain.clone(),
-                in_majority: fresh && vote.in_majority,
-                verdict: vote.verdicts.get(node).copied().unwrap_or(Verdict::Unknown),
+                in_majority: !verdict.is_silent() || (fresh && vote.in_majority),
+                verdict,
             });
         }
         ballots

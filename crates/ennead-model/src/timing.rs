@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Timing {
-    /// Time between two probes of the same node, which is also how long a probe waits for its
+    /// Time between two probes of the primary, which is also how long a probe waits for its
     /// answer. A smaller value detects a dead node sooner, but also mistakes a shorter pause for
     /// one. Keep it above five times the round trip between the sites: 300 ms at 60 ms.
     pub probe_every_ms: u64,
@@ -22,14 +22,17 @@ pub struct Timing {
     /// `probe_every_ms * misses` (1.2 s) is always tolerated. One more miss makes each failover
     /// `probe_every_ms` slower, and tolerates pauses that are longer by the same time.
     pub misses: u32,
-    /// Time between two votes whose content did not change. A changed vote is written at once. Each
-    /// vote is a write to etcd, so all guards together cause `1000 * guards / vote_every_ms` writes
-    /// per second.
+    /// Time between two votes that the primary is silent, and between the leading guard's reads of
+    /// the cluster. A changed vote is written at once, and any other vote is not repeated.
     pub vote_every_ms: u64,
-    /// Age above which a vote no longer counts. The last vote of an observer that died or was
-    /// cut off counts for this long, and if it is `alive`, it delays fencing. At least three
-    /// `vote_every_ms`, or one lost write silences a healthy observer.
+    /// Age above which a vote that a node is silent no longer counts. Other votes can only prevent
+    /// a fence, and count until their guard's lease ends. At least three `vote_every_ms`, or one
+    /// lost write silences a healthy observer.
     pub vote_max_age_ms: u64,
+    /// While the primary answers: the time between two probes of a replica, and between two reads
+    /// of the cluster by a guard that does not lead. A missed probe or a change in etcd ends that
+    /// wait, so it does not delay a failover.
+    pub calm_every_ms: u64,
     /// How long a node must be silent if no observer in its own failure domain can testify,
     /// because the domain is lost or cut off. A shorter time makes the failover after a site loss
     /// faster; a longer one tolerates longer interruptions between the sites. It has no effect
@@ -86,6 +89,7 @@ impl Default for Timing {
             misses: 4,
             vote_every_ms: 1_000,
             vote_max_age_ms: 3_000,
+            calm_every_ms: 5_000,
             domain_patience_ms: 2_000,
             cluster_max_age_ms: 1_000,
             lease_margin_ms: 500,

@@ -78,8 +78,14 @@ pub(crate) struct State {
     requests: u64,
     attempts: u64,
     detectors: BTreeMap<NodeName, Detector>,
+    stepped_ms: Option<u64>,
+    /// Until when this guard counts as late itself.
+    late_until_ms: u64,
     probed_ms: Option<u64>,
+    replicas_probed_ms: Option<u64>,
     read_ms: Option<u64>,
+    /// Whether the cluster may have changed since the last read, or that read has failed.
+    is_changed: bool,
     voted: Voted,
     book: VoteBook,
     votes_read: Option<Pending>,
@@ -102,6 +108,7 @@ struct Voted {
     number: u64,
     at_ms: Option<u64>,
     verdicts: BTreeMap<NodeName, Verdict>,
+    is_lost: bool,
 }
 
 #[derive(Debug, Default)]
@@ -145,6 +152,7 @@ impl Guard {
     /// Handles an event that happened at `now_ms`, and returns the commands to execute, in order.
     pub fn step(&mut self, now_ms: u64, event: Event) -> Vec<Command> {
         let mut out = Vec::new();
+        self.check_punctuality(now_ms);
         self.check_leadership(now_ms, &mut out);
         self.handle(now_ms, event, &mut out);
         self.check_leadership(now_ms, &mut out);
@@ -155,8 +163,11 @@ impl Guard {
     fn handle(&mut self, now_ms: u64, event: Event, out: &mut Vec<Command>) {
         match event {
             Event::Tick => self.tick(now_ms, out),
+            Event::Changed => self.state.is_changed = true,
+            Event::VoteLost => self.state.voted.is_lost = true,
             Event::Probed { node, sent_ms, reach } => {
-                self.state.detectors.entry(node).or_default().probed(sent_ms, reach);
+                let is_late = self.is_late(now_ms);
+                self.state.detectors.entry(node).or_default().probed(sent_ms, reach, is_late);
                 self.vote_if_changed(now_ms, out);
             }
             Event::VotesRead { request, votes } => self.votes_read(request, votes),
@@ -224,6 +235,19 @@ impl Guard {
         }
     }
 
+    /// Notices that this guard was not running: a longer time than between two ticks has passed.
+    fn check_punctuality(&mut self, now_ms: u64) {
+        let Timing { probe_every_ms, misses, .. } = self.settings.timing;
+        let last_ms = self.state.stepped_ms.replace(now_ms).unwrap_or(now_ms);
+        if now_ms.saturating_sub(last_ms) > probe_every_ms {
+            self.state.late_until_ms = now_ms + probe_every_ms * u64::from(misses);
+        }
+    }
+
+    fn is_late(&self, now_ms: u64) -> bool {
+        now_ms < self.state.late_until_ms
+    }
+
     fn check_leadership(&mut self, now_ms: u64, out: &mut Vec<Command>) {
         if self.state.leadership.is_some() && !self.leads(now_ms) {
             self.depose(out);
@@ -282,7 +306,7 @@ pub struct View {
     pub term: Option<Term>,
     /// Who held the leader key when the cluster was last read.
     pub primary: Option<NodeName>,
-    /// Age of the last request that the majority answered, in milliseconds; `None` if it never
+    /// Age of the last read that the majority answered, in milliseconds; `None` if it never
     /// answered one.
     pub heard_majority_ms: Option<u64>,
     /// Its verdict on each other watched node.

@@ -30,6 +30,9 @@ struct Bench {
     status: ServerStatus,
     reported: Vec<What>,
     sent: Vec<(u64, String)>,
+    /// The probes, reads and votes, since the test last took them.
+    routine: Vec<String>,
+    leads: bool,
 }
 
 impl Bench {
@@ -71,6 +74,8 @@ impl Bench {
             status: ServerStatus::Off,
             reported: Vec::new(),
             sent: Vec::new(),
+            routine: Vec::new(),
+            leads: true,
         };
         bench.run(15_000);
         bench
@@ -82,7 +87,9 @@ impl Bench {
         while self.now_ms < end {
             self.now_ms += 100;
             let until_ms = self.now_ms + 3_000;
-            self.give(Event::Leads { term: Term(1), until_ms });
+            if self.leads {
+                self.give(Event::Leads { term: Term(1), until_ms });
+            }
             self.give(Event::Tick);
         }
     }
@@ -102,6 +109,7 @@ impl Bench {
     fn answer(&mut self, command: Command) -> Option<Event> {
         Some(match command {
             Command::Probe { node } => {
+                self.routine.push(format!("probe {node}"));
                 let reached = node != name("p") || self.alive;
                 let reach = if reached { Reach::Reached } else { Reach::Silent };
                 Event::Probed { node, sent_ms: self.now_ms, reach }
@@ -115,6 +123,7 @@ impl Bench {
                 Event::VotesRead { request, votes: Some(vec![vote]) }
             }
             Command::ReadCluster { request } => {
+                self.routine.push("read".to_owned());
                 Event::ClusterRead { request, seen: Some(Box::new(self.seen.clone())) }
             }
             Command::WriteIntent { request, intent, writing } => {
@@ -167,8 +176,19 @@ impl Bench {
                 self.reported.push(evidence.what);
                 return None;
             }
-            Command::WriteVote { .. } => return None,
+            Command::WriteVote { .. } => {
+                self.routine.push("vote".to_owned());
+                return None;
+            }
         })
+    }
+
+    /// Runs for a time, and counts the probes of `p` and of `r`, the reads and the votes.
+    fn count_routine(&mut self, for_ms: u64) -> [usize; 4] {
+        self.routine.clear();
+        self.run(for_ms);
+        ["probe p", "probe r", "read", "vote"]
+            .map(|kind| self.routine.iter().filter(|it| *it == kind).count())
     }
 
     fn sent(&self) -> Vec<&str> {
@@ -369,4 +389,41 @@ fn silence_in_the_tunnels_alone_switches_no_running_server_off() {
         bench.run(5_000);
         assert_eq!(bench.sent().contains(&"power off"), is_fenced, "{status:?}, {is_stalled}");
     }
+}
+
+#[test]
+fn a_calm_guard_asks_little_and_repeats_a_vote_only_if_it_is_lost_or_accuses() {
+    let mut bench = Bench::new();
+    assert_eq!(bench.count_routine(30_000), [100, 6, 30, 0], "the leader");
+
+    bench.leads = false;
+    bench.run(5_000);
+    assert_eq!(bench.count_routine(30_000), [100, 6, 6, 0], "a follower");
+
+    bench.run(1_000);
+    bench.give(Event::Changed);
+    bench.give(Event::VoteLost);
+    assert_eq!(bench.count_routine(1_000)[2..], [1, 1]);
+
+    bench.alive = false;
+    bench.run(3_000);
+    assert_eq!(bench.count_routine(3_000), [10, 10, 10, 3], "the primary is silent");
+}
+
+#[test]
+fn a_guard_that_is_late_asks_less_often_and_suspects_nobody_until_it_is_punctual() {
+    let mut bench = Bench::new();
+    bench.alive = false;
+    bench.routine.clear();
+    for _ in 0..60 {
+        bench.now_ms += 400;
+        bench.run(100);
+    }
+
+    assert_eq!(bench.routine.iter().filter(|it| *it == "probe p").count(), 30);
+    assert_eq!(bench.guard.view(bench.now_ms).verdicts[&name("p")], Verdict::Unknown);
+    assert_eq!(bench.sent(), Vec::<&str>::new());
+
+    bench.run(3_000);
+    assert!(bench.sent().contains(&"power off"));
 }

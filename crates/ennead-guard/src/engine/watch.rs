@@ -5,7 +5,7 @@ use std::mem::discriminant;
 
 use ennead_model::NodeName;
 
-use super::{Guard, Phase, Poll, Settings, record};
+use super::{Guard, Phase, Poll, Settings, Voted, record};
 use crate::detect::Verdict;
 use crate::evidence::{Evidence, What};
 use crate::fence::{Permitted, Suspected};
@@ -15,27 +15,33 @@ use crate::message::Command;
 use crate::votes::{Ballot, Death, Decision, Vote, is_dead};
 use crate::words::{ActionId, Domain, Request, ServerId, Term, Watched};
 
+/// A guard that is late itself asks this many times less often, so that it does not add to the load
+/// that has delayed it.
+const LATE_FACTOR: u64 = 3;
+
 impl Guard {
     /// Sends every request that is due.
     pub(super) fn tick(&mut self, now_ms: u64, out: &mut Vec<Command>) {
         let timing = &self.settings.timing;
+        let factor = if self.is_late(now_ms) { LATE_FACTOR } else { 1 };
         let due = |last: Option<u64>, interval_ms: u64| {
-            last.is_none_or(|last| now_ms.saturating_sub(last) >= interval_ms)
+            last.is_none_or(|last| now_ms.saturating_sub(last) >= interval_ms * factor)
         };
+        let is_quiet = self.is_quiet(now_ms);
         let read_interval_ms = match self.state.phase {
-            _ if self.is_quiet(now_ms) => timing.vote_every_ms,
+            Phase::Follower if is_quiet && !self.state.is_changed => timing.calm_every_ms,
+            _ if is_quiet => timing.vote_every_ms,
             Phase::Follower => timing.probe_every_ms,
             _ => timing.probe_every_ms / 3,
         };
 
         let probe_due = due(self.state.probed_ms, timing.probe_every_ms);
-        let vote_due = due(self.state.voted.at_ms, timing.vote_every_ms);
+        let replicas_due = !is_quiet || due(self.state.replicas_probed_ms, timing.calm_every_ms);
+        let vote_due = self.must_repeat_vote() && due(self.state.voted.at_ms, timing.vote_every_ms);
         let read_due = due(self.state.read_ms, read_interval_ms);
 
         if probe_due {
-            self.state.probed_ms = Some(now_ms);
-            let others = self.settings.nodes.keys().filter(|node| **node != self.settings.own);
-            out.extend(others.map(|node| Command::Probe { node: node.clone() }));
+            self.probe(now_ms, replicas_due, out);
         }
         if vote_due {
             self.vote(now_ms, out);
@@ -45,6 +51,35 @@ impl Guard {
         }
     }
 
+    /// Probes the primary, and every node that has missed its last probe. A fence needs fresh
+    /// verdicts on the replicas too, but only after the primary has missed several probes.
+    fn probe(&mut self, now_ms: u64, replicas_due: bool, out: &mut Vec<Command>) {
+        self.state.probed_ms = Some(now_ms);
+        if replicas_due {
+            self.state.replicas_probed_ms = Some(now_ms);
+        }
+
+        for node in self.settings.nodes.keys().filter(|node| **node != self.settings.own) {
+            if replicas_due || self.may_be_primary(node) || !self.reaches(node, now_ms) {
+                out.push(Command::Probe { node: node.clone() });
+            }
+        }
+    }
+
+    fn primary(&self) -> Option<&NodeName> {
+        Some(&self.state.seen.as_ref()?.leader.as_ref()?.member)
+    }
+
+    fn may_be_primary(&self, node: &NodeName) -> bool {
+        self.primary().is_none_or(|primary| primary == node)
+    }
+
+    /// Returns whether the last vote is lost, or could lead to a fence and so must stay recent.
+    fn must_repeat_vote(&self) -> bool {
+        let Voted { verdicts, is_lost, .. } = &self.state.voted;
+        *is_lost || verdicts.iter().any(|(node, it)| it.is_silent() && self.may_be_primary(node))
+    }
+
     /// Returns whether the primary answers and this guard is not fencing a node. Then reads can be
     /// less frequent.
     fn is_quiet(&self, now_ms: u64) -> bool {
@@ -52,8 +87,7 @@ impl Guard {
             return false;
         }
 
-        let primary = self.state.seen.as_ref().and_then(|seen| seen.leader.as_ref());
-        primary.is_some_and(|primary| self.reaches(&primary.member, now_ms))
+        self.primary().is_some_and(|primary| self.reaches(primary, now_ms))
             || self.settings.nodes.keys().all(|node| self.reaches(node, now_ms))
     }
 
@@ -70,6 +104,7 @@ impl Guard {
         if self.state.cluster_read.is_none_or(|it| it.is_overdue(now_ms, etcd_ms)) {
             let pending = self.ask(now_ms);
             self.state.cluster_read = Some(pending);
+            self.state.is_changed = false;
             out.push(Command::ReadCluster { request: pending.request });
         }
     }
@@ -96,6 +131,7 @@ impl Guard {
         let voted = &mut self.state.voted;
         voted.number = voted.number.saturating_add(1);
         voted.at_ms = Some(now_ms);
+        voted.is_lost = false;
         voted.verdicts.clone_from(&verdicts);
 
         let observer = self.settings.own.clone();
@@ -127,6 +163,7 @@ impl Guard {
             return;
         };
         self.state.cluster_read = None;
+        self.state.is_changed |= seen.is_none();
 
         if let Some(seen) = seen {
             let seen = ClusterSnapshot { asked_ms: pending.asked_ms, ..seen };
@@ -155,11 +192,10 @@ impl Guard {
 
     /// Starts to fence the primary if it is dead and nothing forbids it. Returns whether it did.
     pub(super) fn try_fence(&mut self, now_ms: u64, out: &mut Vec<Command>) -> bool {
-        let holder = self.state.seen.as_ref().and_then(|seen| seen.leader.as_ref());
-        let Some(node) = holder.map(|holder| holder.member.clone()) else { return false };
+        let Some(node) = self.primary().cloned() else { return false };
         let Some(watched) = self.settings.nodes.get(&node).cloned() else { return false };
 
-        if !matches!(self.verdict(&node, now_ms), Verdict::Silent { .. }) {
+        if !self.verdict(&node, now_ms).is_silent() {
             self.state.noted = None;
             return false;
         }

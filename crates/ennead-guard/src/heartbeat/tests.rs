@@ -18,6 +18,7 @@ struct Network {
     now_ms: u64,
     /// The nodes that any guard has ever found bad.
     ever_bad: BTreeSet<NodeName>,
+    sent: usize,
 }
 
 const WORKER: usize = 5;
@@ -27,7 +28,7 @@ impl Network {
     fn new() -> Self {
         let guards: BTreeSet<NodeName> = (0..WORKER).map(name).collect();
         let nodes = (0..=WORKER).map(|it| Heartbeats::new(name(it), guards.clone())).collect();
-        let mut network = Self { nodes, now_ms: 0, ever_bad: BTreeSet::new() };
+        let mut network = Self { nodes, now_ms: 0, ever_bad: BTreeSet::new(), sent: 0 };
         network.run(10, |_, _, _| 0);
         network
     }
@@ -37,7 +38,8 @@ impl Network {
         for _ in 0..seconds * 1_000 / EVERY_MS {
             let now_ms = self.now_ms;
             for from in 0..=WORKER {
-                let heartbeat = self.nodes[from].beat(now_ms, false);
+                let Some(heartbeat) = self.nodes[from].beat(now_ms, false) else { continue };
+                self.sent += 1;
                 for to in (0..=WORKER).filter(|to| *to != from) {
                     let mut dice = DefaultHasher::new();
                     (now_ms, from, to).hash(&mut dice);
@@ -145,12 +147,24 @@ fn short_faults_add_up_and_a_quiet_minute_ends_them() {
 }
 
 #[test]
-fn a_guard_of_the_previous_version_is_not_expected_to_send_probes() {
-    let mut own = Heartbeats::new(name(0), [name(0), name(1)].into());
-    for number in 0..100 {
-        let old = format!(r#"{{"number":{number},"hears":{{"n0":"good"}},"disk_stalls":false}}"#);
-        own.received(number * EVERY_MS, name(1), serde_json::from_str(&old).unwrap());
-        own.beat(number * EVERY_MS, false);
-    }
-    assert!(own.small_mtu(100 * EVERY_MS).is_empty());
+fn one_lost_packet_makes_all_nodes_hurry_for_a_while_and_a_death_does_not() {
+    let mut network = Network::new();
+    let mut rate = |loss: &dyn Fn(usize, usize, u64) -> u64| {
+        network.run(4, |from, to, now_ms| loss(from, to, now_ms));
+        network.sent = 0;
+        network.run(10, |from, to, now_ms| loss(from, to, now_ms));
+        network.sent / 10 / (WORKER + 1)
+    };
+
+    assert_eq!(rate(&|from, to, now_ms| percent((from, to) == (0, 1) && now_ms < 11_000, 100)), 4);
+    rate(&|_, _, _| 0);
+    assert_eq!(rate(&|_, _, _| 0), 1);
+    assert_eq!(rate(&|from, to, _| percent(from == 0 || to == 0, 100)), 1);
+}
+
+#[test]
+fn a_node_that_was_paused_finds_nobody_silent() {
+    let mut network = Network::new();
+    let heartbeat = network.nodes[0].beat(network.now_ms + 20_000, false).unwrap();
+    assert_eq!(Vec::from_iter(heartbeat.hears.into_values()), [Link::Good; WORKER]);
 }

@@ -29,6 +29,7 @@ impl World {
         self.run_target();
         self.run_leases();
         self.witness();
+        self.run_vote_leases();
         self.elect();
 
         for guard in 0..2 {
@@ -155,7 +156,7 @@ impl World {
     fn witness(&mut self) {
         let reach = if self.reaches_target(MAJORITY) { Reach::Reached } else { Reach::Silent };
         let now_ms = self.now_ms();
-        self.witness.probed(now_ms, reach);
+        self.witness.probed(now_ms, reach, false);
 
         let observer = NodeName::new("s").unwrap();
         let verdicts = [(node(0), self.witness.verdict(now_ms, &timing()))].into();
@@ -168,21 +169,39 @@ impl World {
         Rc::make_mut(&mut self.votes).insert(observer, vote);
     }
 
-    fn elect(&mut self) {
-        let fit = |world: &Self, guard: usize| {
-            world.guards[guard].life == Life::Runs && world.guard_side[guard] == MAJORITY
-        };
+    /// Returns whether a guard can renew its lease.
+    fn is_fit(&self, guard: usize) -> bool {
+        self.guards[guard].life == Life::Runs && self.guard_side[guard] == MAJORITY
+    }
 
+    /// A vote ends with its guard's lease. A guard that has had no answer from etcd votes again.
+    fn run_vote_leases(&mut self) {
+        for guard in 0..2 {
+            if self.is_fit(guard) {
+                if std::mem::take(&mut self.unrenewed[guard]) > 0 {
+                    self.call(guard, Event::VoteLost);
+                }
+                continue;
+            }
+
+            self.unrenewed[guard] = GUARD_TTL.min(self.unrenewed[guard] + 1);
+            if self.unrenewed[guard] == GUARD_TTL {
+                Rc::make_mut(&mut self.votes).remove(&node(guard + 1));
+            }
+        }
+    }
+
+    fn elect(&mut self) {
         if let Some((guard, until)) = self.election {
             if self.tick >= until {
                 self.election = None;
-            } else if fit(self, guard) {
+            } else if self.is_fit(guard) {
                 self.lead(guard);
             }
         }
 
         if self.election.is_none()
-            && let Some(guard) = (0..2).find(|guard| fit(self, *guard))
+            && let Some(guard) = (0..2).find(|guard| self.is_fit(*guard))
         {
             self.term += 1;
             self.lead(guard);

@@ -136,6 +136,8 @@ pub(super) struct World {
     pub(super) intent: Option<Intent>,
     pub(super) fences: u32,
     pub(super) votes: Rc<BTreeMap<NodeName, Vote>>,
+    /// The ticks for which each guard has not renewed its lease.
+    pub(super) unrenewed: [u32; 2],
     pub(super) witness: Detector,
     pub(super) pool: Vec<Message>,
     pub(super) maintenance: bool,
@@ -173,6 +175,7 @@ pub(super) fn timing() -> Timing {
         misses: 2,
         vote_every_ms: TICK_MS,
         vote_max_age_ms: 3_000,
+        calm_every_ms: 2 * TICK_MS,
         domain_patience_ms: 4_000,
         cluster_max_age_ms: 1_500,
         lease_margin_ms: 500,
@@ -250,6 +253,7 @@ impl World {
             intent: None,
             fences: 0,
             votes: Rc::default(),
+            unrenewed: [0; 2],
             witness: Detector::default(),
             pool: Vec::new(),
             maintenance: false,
@@ -280,7 +284,7 @@ impl World {
         let postgres = (self.leader, &self.leases, self.next_lease);
         let cloud = (&self.actions, self.next_action, self.api_is_down, self.was_switched_on);
         let etcd = (self.election, self.term, &self.intent, self.fences, self.maintenance);
-        let votes = (&*self.votes, &self.witness);
+        let votes = (&*self.votes, self.unrenewed, &self.witness);
         let rest = (&self.pool, self.power_offs, self.seen, &self.violation);
         let guards = [self.guards[0].bits(), self.guards[1].bits()];
 

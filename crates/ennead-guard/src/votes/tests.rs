@@ -145,3 +145,12 @@ fn a_vote_that_is_gone_does_not_count() {
     book.read(1_600, Vec::new());
     assert!(!counts(&book, 1_600));
 }
+
+#[test]
+fn a_vote_that_prevents_a_fence_counts_as_long_as_it_exists() {
+    let mut votes = vote(7);
+    votes[0].verdicts.insert(name("p"), Verdict::Alive);
+    let mut book = VoteBook::default();
+    book.read(1_000, votes);
+    assert!(counts(&book, 1_000) && counts(&book, 1_000_000));
+}

@@ -97,7 +97,11 @@ impl Etcd {
         tls: &TlsFiles,
         deadline: Duration,
     ) -> Result<Self, String> {
-        Ok(Self::over(Box::new(Https(tls.http(deadline)?)), endpoints, deadline))
+        Ok(Self::over(
+            Box::new(Https { client: tls.http(deadline)?, deadline }),
+            endpoints,
+            deadline,
+        ))
     }
 
     /// Like [`Self::new`], but the requests go through this gateway.

@@ -12,6 +12,7 @@ use reqwest::RequestBuilder;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use tokio::sync::Notify;
+use tokio::time::timeout;
 
 use super::client::{EtcdError, NOT_FOUND};
 use super::wire::{Keys, LeaseAnswer, MemberStatus, Refusal, Streamed, Txn, TxnAnswer};
@@ -19,6 +20,9 @@ use crate::problem::chain;
 
 /// A watch starts again after this time, in case it has ended unnoticed.
 const WATCH_MAX: Duration = Duration::from_mins(5);
+
+/// How long a connection waits for a response that nobody needs. etcd itself gives up after 7 s.
+const LATE_RESPONSE_MAX: Duration = Duration::from_secs(10);
 
 /// gRPC's codes for refusals before anything is done: invalid argument, not found, permission
 /// denied, resource exhausted, failed precondition, out of range, unauthenticated. After all other
@@ -94,23 +98,43 @@ impl TlsFiles {
 
 /// etcd's JSON gateway.
 #[derive(Debug)]
-pub(super) struct Https(pub(super) reqwest::Client);
+pub(super) struct Https {
+    pub(super) client: reqwest::Client,
+    pub(super) deadline: Duration,
+}
 
 impl Https {
+    /// Sends a request that changes something. It is cancelled at the deadline.
     async fn post(&self, endpoint: &str, path: &str, body: &Value) -> Result<String, EtcdError> {
-        let request = self.0.post(format!("{endpoint}{path}")).json(body);
-        // A request that is no longer needed continues until its timeout. Cancelling it would close
-        // the connection, and a busy etcd would then have to do a TLS handshake for every hedged
-        // read.
-        let answer = tokio::spawn(exchange(endpoint.to_owned(), request)).await;
-        answer.unwrap_or_else(|error| Err(EtcdError::Unknown(format!("{endpoint}: {error}"))))
+        self.send(endpoint, self.client.post(format!("{endpoint}{path}")).json(body)).await
+    }
+
+    /// Sends a request that is harmless even if it takes effect long after the deadline.
+    async fn ask(&self, endpoint: &str, path: &str, body: &Value) -> Result<String, EtcdError> {
+        let request = self.client.post(format!("{endpoint}{path}")).json(body);
+        self.send(endpoint, request.timeout(LATE_RESPONSE_MAX)).await
+    }
+
+    async fn send(&self, endpoint: &str, request: RequestBuilder) -> Result<String, EtcdError> {
+        // A request that is no longer needed continues until its own timeout. Cancelling it would
+        // close the connection, and a busy etcd would have to do a TLS handshake for the next one.
+        let task = tokio::spawn(exchange(endpoint.to_owned(), request));
+        match timeout(self.deadline, task).await {
+            Ok(Ok(response)) => response,
+            Ok(Err(error)) => Err(EtcdError::Unknown(format!("{endpoint}: {error}"))),
+            Err(_) => Err(EtcdError::Unknown(format!("{endpoint}: timed out"))),
+        }
     }
 }
 
 #[async_trait]
 impl Gateway for Https {
     async fn txn(&self, endpoint: &str, txn: &Txn) -> Result<TxnAnswer, EtcdError> {
-        parse(&self.post(endpoint, "/v3/kv/txn", &txn.json()).await?)
+        let (path, body) = ("/v3/kv/txn", txn.json());
+        if txn.reads_only() {
+            return parse(&self.ask(endpoint, path, &body).await?);
+        }
+        parse(&self.post(endpoint, path, &body).await?)
     }
 
     async fn grant(&self, endpoint: &str, ttl_s: u64) -> Result<LeaseAnswer, EtcdError> {
@@ -120,7 +144,7 @@ impl Gateway for Https {
 
     async fn renew(&self, endpoint: &str, lease: LeaseId) -> Result<LeaseAnswer, EtcdError> {
         let body = json!({ "ID": lease.0.to_string() });
-        let text = self.post(endpoint, "/v3/lease/keepalive", &body).await?;
+        let text = self.ask(endpoint, "/v3/lease/keepalive", &body).await?;
         // The answer is a stream with one message, on one line.
         let answer: Streamed<LeaseAnswer> = parse(text.lines().next().unwrap_or_default())?;
         Ok(answer.result)
@@ -132,7 +156,7 @@ impl Gateway for Https {
     }
 
     async fn status(&self, endpoint: &str) -> Result<MemberStatus, EtcdError> {
-        parse(&self.post(endpoint, "/v3/maintenance/status", &json!({})).await?)
+        parse(&self.ask(endpoint, "/v3/maintenance/status", &json!({})).await?)
     }
 
     async fn hand_over(&self, endpoint: &str, member_id: &str) -> Result<(), EtcdError> {
@@ -142,7 +166,7 @@ impl Gateway for Https {
 
     async fn watch(&self, endpoint: &str, keys: &Keys, changed: &Notify) {
         let body = json!({ "create_request": keys.fields() });
-        let request = self.0.post(format!("{endpoint}/v3/watch")).json(&body);
+        let request = self.client.post(format!("{endpoint}/v3/watch")).json(&body);
         if let Ok(mut stream) = request.timeout(WATCH_MAX).send().await {
             while let Ok(Some(_)) = stream.chunk().await {
                 changed.notify_one();

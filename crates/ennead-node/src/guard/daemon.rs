@@ -65,6 +65,10 @@ impl Daemon {
 
     /// Tells the guard that time has passed.
     pub(crate) fn tick(&mut self) {
+        // No watch reports whether the WAL still moves.
+        if !self.tasks.heartbeats().stalled_disks(self.tasks.now_ms()).is_empty() {
+            self.step(Event::Changed);
+        }
         self.step(Event::Tick);
         self.maintain_lease();
     }
@@ -83,11 +87,12 @@ impl Daemon {
             }
             TaskEvent::Voted(voting) => {
                 self.voted(voting);
-                None
+                (voting == Voting::Unknown).then_some(Event::VoteLost)
             }
             TaskEvent::Granted(sent_ms, answer) => {
                 self.election.granted(sent_ms, answer);
-                None
+                // The last vote has ended with the previous lease, or had none to be written with.
+                answer.map(|_| Event::VoteLost)
             }
             TaskEvent::Renewed(sent_ms, lease, answer) => {
                 self.election.renewed(sent_ms, lease, answer);

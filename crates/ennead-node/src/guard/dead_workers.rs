@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use ennead_components::ComponentAction as _;
 use ennead_components::kubernetes::{self, API_PORT, kubectl};
-use ennead_guard::ServerId;
 use ennead_guard::message::ServerStatus;
+use ennead_guard::{ServerId, heartbeat};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_host::{Command, HostError};
 use ennead_model::NodeName;
@@ -27,6 +27,8 @@ use crate::world::World;
 const PORT: u16 = 10256;
 /// Interval between checks, and timeout for an answer.
 const INTERVAL: Duration = Duration::from_millis(500);
+/// The time since a worker's last heartbeat at which the next one is overdue.
+const OVERDUE_MS: u64 = heartbeat::CALM_EVERY_MS + 150;
 /// Failed checks before the cloud is queried.
 const MISSES: u32 = 2;
 /// How many queries about a worker may follow each other quickly. After as many failed checks,
@@ -84,7 +86,8 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
     loop {
         // A worker that sends heartbeats is not asked. Their end counts as one more failed check.
         let silence_ms = tasks.heartbeats().silence_ms(tasks.now_ms(), worker);
-        let is_heard = silence_ms.is_some_and(|ms| Duration::from_millis(ms) < INTERVAL);
+        let until_overdue = silence_ms.filter(|ms| *ms < OVERDUE_MS).map(|ms| OVERDUE_MS - ms);
+        let is_heard = until_overdue.is_some();
         let answers = is_heard || answers_connection(world, &address).await;
         missed = if answers { 0 } else { missed.saturating_add(1 + u32::from(was_heard)) };
         was_heard = is_heard;
@@ -106,7 +109,7 @@ async fn watch_one(tasks: &Tasks, worker: &NodeName) {
 
         // A first miss is checked again at once.
         if missed != 1 {
-            pause_for(INTERVAL).await;
+            pause_for(until_overdue.map_or(INTERVAL, Duration::from_millis)).await;
         }
     }
 }

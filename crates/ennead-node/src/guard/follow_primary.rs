@@ -1,5 +1,5 @@
-//! Acts on this node as soon as the cluster changes: points the load balancer to a new primary, and
-//! carries out the reactions that the leading guard has ordered.
+//! Acts on this node as soon as the cluster changes: points the load balancer to a new primary,
+//! carries out the reactions that the leading guard has ordered, and makes this guard read again.
 //!
 //! A watch only says that something may have changed. The state comes from a read that etcd's
 //! majority confirms, so a member that lags behind cannot send clients to a former primary. If this
@@ -31,6 +31,7 @@ pub(crate) async fn follow(tasks: Arc<Tasks>) {
     tokio::join!(
         store.etcd.watch(Keys::One(store.keys.patroni_leader()), &changed),
         store.etcd.watch(Keys::Prefix(store.keys.reactions(&store.own)), &changed),
+        store.etcd.watch(Keys::One(store.keys.guard_election()), &changed),
         act(&tasks, &changed),
     );
 }
@@ -67,6 +68,7 @@ async fn act(tasks: &Arc<Tasks>, changed: &Notify) {
 
         before = Some((primary, ids));
         changed.notified().await;
+        tasks.report_change();
     }
 }
 

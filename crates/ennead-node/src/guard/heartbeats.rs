@@ -7,10 +7,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use ennead_guard::config::HeartbeatConfig;
-use ennead_guard::heartbeat::{EVERY_MS, Heartbeats, MTU_PROBE};
+use ennead_guard::heartbeat::{EVERY_MS, Heartbeat, Heartbeats, MTU_PROBE};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::NodeName;
-use tokio::time::timeout;
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use super::cache;
 use super::echo::Port;
@@ -81,7 +81,7 @@ impl Monitor {
         if bytes == MTU_PROBE {
             self.heartbeats().received_probe(node);
         } else if bytes.len() <= HEARTBEAT_BYTES_MAX
-            && let Ok(heartbeat) = serde_json::from_slice(bytes)
+            && let Some(heartbeat) = Heartbeat::from_bytes(bytes)
         {
             self.heartbeats().received(self.now_ms(), node.clone(), heartbeat);
         }
@@ -89,10 +89,15 @@ impl Monitor {
 
     async fn send(&self, port: &dyn Port) {
         pause_for(START).await;
+        let mut ticks = interval(Duration::from_millis(EVERY_MS));
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
         loop {
+            ticks.tick().await;
             let disk_stalls = self.disk_stalls.load(Ordering::Relaxed);
-            let heartbeat = self.heartbeats().beat(self.now_ms(), disk_stalls);
-            let bytes = serde_json::to_vec(&heartbeat).unwrap_or_default();
+            let due = self.heartbeats().beat(self.now_ms(), disk_stalls);
+            let Some(heartbeat) = due else { continue };
+
+            let bytes = heartbeat.to_bytes();
             for (_, address) in self.peers() {
                 let to = SocketAddrV4::new(*address, self.config.address.port());
                 // The receiver counts a failure as a loss.
@@ -102,7 +107,6 @@ impl Monitor {
                     let _ = port.send(&MTU_PROBE, to).await;
                 }
             }
-            pause_for(Duration::from_millis(EVERY_MS)).await;
         }
     }
 

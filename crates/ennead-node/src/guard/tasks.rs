@@ -68,6 +68,12 @@ impl Tasks {
         Duration::from_millis(until_ms.saturating_sub(self.now_ms()))
     }
 
+    /// Makes the guard read the cluster soon.
+    pub(crate) fn report_change(&self) {
+        // The receiver is gone when the guard ends.
+        let _ = self.sender.send(TaskEvent::Guard(Event::Changed));
+    }
+
     /// Runs a task and reports its result.
     pub(crate) fn start<F>(self: &Arc<Self>, task: impl FnOnce(Arc<Self>) -> F)
     where
