@@ -12,7 +12,7 @@ mod pods;
 pub use crate::NoOptions as Options;
 pub use action::Action;
 pub use apply::OUT_OF_USE;
-pub use plan::{ENTRIES_PATH, NAMES_PATH, YIELDS_PATH};
+pub use plan::{ENTRIES_PATH, NAMES_PATH, UNFIT_PATH};
 
 use ennead_model::{ComponentName, Notice, components};
 

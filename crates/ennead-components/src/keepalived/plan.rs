@@ -7,18 +7,16 @@ use ennead_host::Agent;
 use ennead_model::{Condition, Node, OnChange};
 
 use super::NAME;
-use super::apply::OUT_OF_USE;
 use super::entry::{
     CLIENT, DIR, MASTER_ADDRESS, PROXY_PORT, TOKEN_PATH, address, config, in_same_site, is_proxy,
 };
-use crate::action::{directory, file, passes, peers, port, script, tcp, unit};
+use crate::action::{directory, file, passes, peers, port, tcp, unit};
 use crate::cloud_token::token_file;
 use crate::leaf::{CA_PATH, leaf};
 use crate::render::{render, to_toml};
 use crate::{Context, Declaration, Priority, Protocol, haproxy};
 
 const KEEPALIVED_PATH: &str = "/etc/keepalived/keepalived.conf";
-const CHECK_PATH: &str = "/etc/keepalived/check";
 const DROP_IN_PATH: &str = "/etc/systemd/system/keepalived.service.d/ennead.conf";
 const CONFIG_PATH: &str = "/etc/ennead/entry.toml";
 /// The names that need a public certificate, as a JSON list. The daemon notices changes itself, so
@@ -26,8 +24,9 @@ const CONFIG_PATH: &str = "/etc/ennead/entry.toml";
 pub const NAMES_PATH: &str = "/etc/ennead/entry/names.json";
 /// The DNS name and the addresses of each entry, as JSON, for the recorder of availability.
 pub const ENTRIES_PATH: &str = "/etc/ennead/entries.json";
-/// The Unix time until which the daemon keeps this node out of the election.
-pub const YIELDS_PATH: &str = "/run/ennead-yields-until";
+/// Holds 1 while the daemon keeps this node out of the election, and otherwise 0. Keepalived wakes
+/// up for every change in the directory, so no other file is there.
+pub const UNFIT_PATH: &str = "/run/ennead-entry/unfit";
 const UNIT_NAME: &str = "ennead-entry.service";
 const UNIT_PATH: &str = "/etc/systemd/system/ennead-entry.service";
 const HEALTH_DEADLINE_S: u32 = 30;
@@ -40,17 +39,9 @@ const PRIORITY_MAX: usize = 200;
 struct Keepalived<'a> {
     node: &'a str,
     address: Ipv4Addr,
-    check: &'a str,
     priority: usize,
     peers: Vec<Ipv4Addr>,
     master: Ipv4Addr,
-}
-
-#[derive(Template)]
-#[template(path = "keepalived/templates/check", escape = "none")]
-struct Check<'a> {
-    status_port: u16,
-    out_of_use: &'a str,
 }
 
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
@@ -111,12 +102,10 @@ fn elect(context: &Context<'_>, node: &Node, declaration: &mut Declaration) {
     let config = Keepalived {
         node: node.name.as_str(),
         address: node.address,
-        check: CHECK_PATH,
         priority: PRIORITY_MAX.saturating_sub(before.count()).max(1),
         peers: in_same_site(context, node).map(|other| other.address).collect(),
         master: MASTER_ADDRESS,
     };
-    let check = render(&Check { status_port: haproxy::PUBLIC_STATUS_PORT, out_of_use: OUT_OF_USE });
 
     declaration.directories.extend([
         directory("/etc/keepalived", "root", "root", 0o755),
@@ -124,7 +113,6 @@ fn elect(context: &Context<'_>, node: &Node, declaration: &mut Declaration) {
     ]);
     declaration.files.extend([
         file(KEEPALIVED_PATH, render(&config)),
-        script(CHECK_PATH, check),
         file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
     ]);
 

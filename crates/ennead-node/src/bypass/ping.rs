@@ -1,7 +1,7 @@
 //! Asks a worker's kernel for echoes, which it sends however busy its processes are.
 //!
 //! This counts requests instead of time, and late answers count too. So a pause of this process
-//! makes no worker look silent.
+//! makes no worker look silent. While all answers arrive, most rounds send no request.
 
 use std::collections::VecDeque;
 use std::net::Ipv4Addr;
@@ -9,6 +9,8 @@ use std::net::Ipv4Addr;
 use crate::world::{Ping, World};
 
 pub(super) const PER_SECOND: u32 = 8;
+/// While no answer is missing, only one of this many rounds sends a request.
+const CALM_ROUNDS: usize = 4;
 /// A worker is unreachable after this many rounds without an answer: 1.5 s.
 const UNREACHABLE_ROUNDS: usize = 12;
 /// It is lossy if [`LOST_MIN`] answers are missing in this many rounds: a tenth in 10 s.
@@ -32,12 +34,15 @@ pub(super) enum State {
 
 #[derive(Default)]
 pub(super) struct Pinger {
-    ping: Option<Ping>,
+    ping: Option<Box<dyn Ping>>,
     /// The number of answers in each round, newest first.
     answers: VecDeque<usize>,
     /// The rounds since it was last unreachable; `None` after [`QUIET_ROUNDS`].
     since_outage: Option<usize>,
     is_flapping: bool,
+    rounds: usize,
+    /// Whether the last round has sent no request. It then counts as answered.
+    has_skipped: bool,
 }
 
 impl Pinger {
@@ -48,8 +53,16 @@ impl Pinger {
             let opened = world.ping(own, worker);
             self.ping = opened.inspect_err(|error| tracing::debug!(%worker, %error)).ok();
         }
-        let answers = self.ping.as_mut().map_or(0, |ping| ping());
-        self.note(answers)
+        let answers = self.ping.as_mut().map_or(0, |ping| ping.count_answers());
+        let state = self.note(answers + usize::from(self.has_skipped));
+
+        let is_calm = self.answers.iter().sum::<usize>() >= ROUNDS_KEPT;
+        self.rounds += 1;
+        self.has_skipped = is_calm && !self.rounds.is_multiple_of(CALM_ROUNDS);
+        if let Some(ping) = self.ping.as_mut().filter(|_| !self.has_skipped) {
+            ping.send();
+        }
+        state
     }
 
     fn note(&mut self, answers: usize) -> State {

@@ -20,6 +20,7 @@ use crate::world::World;
 
 /// Short, because a drained worker must serve again as soon as it has the last replica.
 const INTERVAL: Duration = Duration::from_millis(250);
+const IDLE_INTERVAL: Duration = Duration::from_mins(1);
 /// How long requests wait if all workers are silent: none could repeat them, and a tunnel may only
 /// be restarting.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -40,18 +41,20 @@ pub(super) async fn steer(world: &dyn World, mut changes: Receiver<States>) {
 
         let (first, last) = NODE_PORTS.into_inner();
         let before = std::mem::take(&mut closed);
-        if unreachable(&states).count() < states.len() {
-            last_answer = Stopwatch::start();
-        }
-        let is_patient =
-            unreachable(&states).count() == states.len() && last_answer.elapsed() < PATIENCE;
+        let are_all_silent = unreachable(&states).count() == states.len();
+        let is_patient = are_all_silent && last_answer.elapsed() < PATIENCE;
         for address in unreachable(&states).filter(|_| !is_patient).map(|worker| worker.address) {
             let filter = format!("dst {address} and dport >= :{first} and dport <= :{last}");
             if before.contains(&address) || close(world, filter).await.is_some() {
                 closed.insert(address);
             }
         }
-        wait_for_change(&mut changes, INTERVAL).await;
+
+        let is_idle = is_clean && are_healthy(&states);
+        wait_for_change(&mut changes, if is_idle { IDLE_INTERVAL } else { INTERVAL }).await;
+        if !are_all_silent {
+            last_answer = Stopwatch::start();
+        }
     }
 }
 

@@ -23,7 +23,7 @@ use crate::problem::chain;
 use crate::world::{RealWorld, World};
 
 /// Interval between checks whether this node is master. It is short compared with an election.
-const STATE_EVERY: Duration = Duration::from_millis(100);
+const STATE_EVERY: Duration = Duration::from_millis(200);
 /// How often a master checks in the cloud which servers have the addresses. Each address takes 360
 /// of the 3600 requests allowed per hour.
 pub(super) const MASTER_EVERY: Duration = Duration::from_secs(10);

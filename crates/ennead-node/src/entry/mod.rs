@@ -4,6 +4,7 @@
 //! ```text
 //! floating_ips.rs  Keepalived's master holds the site's floating IPs           each site
 //! watch.rs         yields or closes if it cannot serve; health.rs decides      each load balancer
+//! fitness.rs       tells Keepalived whether this node can serve
 //! probe.rs         tells the others, and asks them
 //! standby.rs       holds a lost site's address; floating_ip_sites.rs decides   each network zone
 //! leader.rs        one load balancer leads                                     whole platform
@@ -22,6 +23,7 @@ mod certificate;
 mod challenge;
 mod cloud;
 mod dns_failover;
+mod fitness;
 mod floating_ip_sites;
 mod floating_ips;
 mod health;
@@ -120,6 +122,7 @@ pub(crate) async fn fail_over(
     let (watch, zone) = (Watch::new(world, config), Zone::new(world, config));
     tokio::join!(
         Box::pin(watch.run(etcd, board)),
+        fitness::report(&watch),
         Box::pin(zone.run(etcd, &watch, board)),
         floating_ips::keep(config, &watch, &zone, board),
         lead(config, &watch, &zone, Arc::clone(etcd), leads, board),

@@ -1,16 +1,15 @@
 //! Finds out what this load balancer reaches, and carries out what `health.rs` decides.
 //!
-//! Each probe has its own loop, so that one that hangs delays nothing. All effects expire unless
-//! they are renewed, so a dead daemon leaves nothing behind.
+//! Each probe has its own loop, so that one that hangs delays nothing. Closing expires unless it
+//! is renewed, so a dead daemon leaves no address closed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use camino::Utf8Path;
 use ennead_components::haproxy::Statistics;
-use ennead_components::keepalived::{OUT_OF_USE, YIELDS_PATH};
+use ennead_components::keepalived::OUT_OF_USE;
 use ennead_host::Command;
 use ennead_host::clock::{Stopwatch, pause_for};
 use futures::future::join_all;
@@ -27,7 +26,7 @@ use crate::haproxy::Haproxy;
 use crate::world::World;
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
-/// Seconds after which yielding and closing end by themselves.
+/// Seconds after which closing ends by itself.
 const EFFECT_S: i64 = 5;
 /// An answer that takes longer has lost a packet, or waited in a full link.
 const PROMPT_MAX: Duration = Duration::from_secs(1);
@@ -211,10 +210,6 @@ impl<'a> Watch<'a> {
                 board.change(|status| status.fault = report.health.fault().map(str::to_owned));
             }
 
-            let until = if tracker.yields() { self.world.now().as_second() + EFFECT_S } else { 0 };
-            if let Err(error) = self.world.write(Utf8Path::new(YIELDS_PATH), format!("{until}\n")) {
-                tracing::warn!(%error, "Keepalived does not learn whether this node can serve");
-            }
             if report.is_closed {
                 close(self.world, &replaceable).await;
             }

@@ -61,8 +61,13 @@ pub(crate) trait Machine {
     fn source_for(&self, address: Ipv4Addr) -> Option<Ipv4Addr>;
 }
 
-/// Sends one ping, and returns how many answers have arrived since the last call.
-pub(crate) type Ping = Box<dyn FnMut() -> usize + Send>;
+/// Pings one address.
+pub(crate) trait Ping: Send {
+    fn send(&mut self);
+
+    /// Returns how many answers have arrived since the last call.
+    fn count_answers(&mut self) -> usize;
+}
 
 /// The ways from the node to other nodes, and to the cloud.
 #[async_trait]
@@ -79,7 +84,7 @@ pub(crate) trait Network {
     /// Asks the node's resolver for the addresses of a name.
     async fn resolve(&self, name: &str) -> io::Result<Vec<IpAddr>>;
 
-    fn ping(&self, own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Ping>;
+    fn ping(&self, own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Box<dyn Ping>>;
 
     /// Returns the services of Kubernetes and their endpoints, within six seconds. `login` is a
     /// worker's certificate and its key.

@@ -133,9 +133,8 @@ impl Network for RealWorld {
         Ok(lookup_host((name, 0)).await?.map(|address| address.ip()).collect())
     }
 
-    fn ping(&self, own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Ping> {
-        let socket = icmp::open(own, other)?;
-        Ok(Box::new(move || icmp::exchange(&socket)))
+    fn ping(&self, own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Box<dyn Ping>> {
+        Ok(Box::new(icmp::open(own, other)?))
     }
 
     async fn list_services(&self, login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError> {

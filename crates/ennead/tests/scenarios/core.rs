@@ -66,8 +66,8 @@ pub(super) fn checks() -> Checks {
     );
 
     checks.run("a busy HAProxy keeps the address, and a frozen one does not", |lab| {
-        let check = "/etc/keepalived/check && echo passes";
-        wait_until("HAProxy answers", || lab.on("core-3", check).out == "passes\n");
+        let read = "cat /run/ennead-entry/unfit";
+        wait_until("HAProxy answers", || lab.on("core-3", read).out == "0\n");
         assert_eq!(lab.on_ok("core-3", BUSY_ENTRY), "1\n0\n");
     });
 
@@ -182,12 +182,13 @@ test -e /etc/haproxy/tls/haproxy.pem.key; ls "/proc/$master/root/etc/haproxy/tls
 exec 3<> /dev/tcp/127.0.0.1/5000; systemctl kill --signal KILL haproxy-public
 printf '\0\0\0\10\4\322\26\57' >&3; head -c 1 <&3"#;
 
-/// Prints the status of Keepalived's check while the public HAProxy is silent: first without using
-/// CPU time, and then with a process in its unit that does.
-const BUSY_ENTRY: &str = r#"systemctl kill --signal STOP haproxy-public; /etc/keepalived/check; echo $?
+/// Prints what Keepalived is told while the public HAProxy is silent: first without using CPU time,
+/// and then with a process in its unit that does.
+const BUSY_ENTRY: &str = r#"told() { timeout 20 sh -c "until grep $1 /run/ennead-entry/unfit; do sleep 0.2; done"; }
+systemctl kill --signal STOP haproxy-public; told 1
 cd /sys/fs/cgroup/unified 2> /dev/null || cd /sys/fs/cgroup
 nice -n -5 yes > /dev/null & echo $! > system.slice/haproxy-public.service/cgroup.procs
-/etc/keepalived/check; echo $?; kill "$!"; systemctl kill --signal CONT haproxy-public"#;
+told 0; kill "$!"; systemctl kill --signal CONT haproxy-public"#;
 
 fn kill_entry(lab: &TestLab) {
     for node in ["core-1", "core-2", "core-3"] {

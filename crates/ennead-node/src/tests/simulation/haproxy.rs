@@ -16,7 +16,7 @@ use super::state::State;
 /// that time out. Source: `haproxy.cfg` and `web.cfg`.
 const REFUSED_TICKS: u32 = 3;
 const SILENT_DATABASE_TICKS: u32 = 12;
-const SILENT_APPLICATION_TICKS: u32 = 5;
+const SILENT_APPLICATION_TICKS: u32 = 7;
 
 const DRAINED: u32 = 8;
 const MAINTENANCE: u32 = 1;

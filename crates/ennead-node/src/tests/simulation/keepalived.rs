@@ -2,29 +2,21 @@
 
 use std::time::Duration;
 
-use ennead_components::keepalived::YIELDS_PATH;
+use ennead_components::keepalived::UNFIT_PATH;
 use ennead_model::components;
 
 use super::layout::NodeId;
-use super::network::{Fault, Size};
+use super::network::Size;
 use super::state::State;
 
-const CHECK_EVERY: Duration = Duration::from_secs(2);
-/// How long the check waits for a frozen HAProxy.
-const CHECK_MAX: Duration = Duration::from_secs(3);
-/// Checks in a row that change the state.
-const CHECKS: u32 = 2;
 /// A backup takes over after three missed advertisements, and a little more.
 const MASTER_DOWN: Duration = Duration::from_millis(1_600);
 
 #[derive(Default)]
 pub(super) struct Keepalived {
     pub(super) is_master: bool,
-    /// Whether its check passes, so that it takes part in the election.
+    /// Whether it takes part in the election.
     stands: bool,
-    /// Checks in a row that have contradicted `stands`.
-    contrary: u32,
-    next_check: Duration,
     heard_master_at: Duration,
 }
 
@@ -40,7 +32,7 @@ impl State {
             if !self.runs(node) {
                 continue;
             }
-            self.run_check(node);
+            self.track_file(node);
 
             let own = self.keepalived(node);
             if own.stands && !own.is_master && now >= own.heard_master_at + MASTER_DOWN {
@@ -63,30 +55,12 @@ impl State {
         }
     }
 
-    fn run_check(&mut self, node: NodeId) {
-        let now = self.now;
-        if now < self.keepalived(node).next_check {
-            return;
-        }
-
-        let yields_until = self.nodes[node].memory.files.get(YIELDS_PATH);
-        let yields =
-            yields_until.is_some_and(|it| it.trim().parse::<u64>().unwrap() > now.as_secs());
-        let is_frozen = self.has(node, Fault::FrozenHaproxy);
-        let passes = !yields && !is_frozen;
-
-        let own = self.keepalived(node);
-        own.next_check = now + if is_frozen { CHECK_EVERY + CHECK_MAX } else { CHECK_EVERY };
-        own.contrary = if passes == own.stands { 0 } else { own.contrary + 1 };
-        if own.contrary == CHECKS {
-            let next_check = own.next_check;
-            *own = Keepalived {
-                stands: passes,
-                next_check,
-                heard_master_at: now,
-                ..Keepalived::default()
-            };
-            if !passes {
+    fn track_file(&mut self, node: NodeId) {
+        let stands = self.nodes[node].memory.files.get(UNFIT_PATH).is_some_and(|it| it == "0\n");
+        if stands != self.keepalived(node).stands {
+            *self.keepalived(node) =
+                Keepalived { stands, is_master: false, heard_master_at: self.now };
+            if !stands {
                 self.note_of(node, "leaves Keepalived's election");
             }
         }

@@ -222,9 +222,9 @@ impl Network for NodeWorld {
         Ok(self.state().cloud.record.iter().copied().map(IpAddr::V4).collect())
     }
 
-    fn ping(&self, _own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Ping> {
+    fn ping(&self, _own: Ipv4Addr, other: Ipv4Addr) -> io::Result<Box<dyn Ping>> {
         let (world, way) = (self.clone(), Way::Private(self.platform.layout.at(other).unwrap()));
-        Ok(Box::new(move || usize::from(world.state().is_answered(world.node, way, Size::Small))))
+        Ok(Box::new(Echoes { world, way, answers: 0 }))
     }
 
     async fn list_services(&self, _login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError> {
@@ -271,6 +271,23 @@ impl Network for NodeWorld {
         let config = layout.nodes[node].entry.as_ref().unwrap();
         let caller = &layout.nodes[self.node].node.name;
         token_proxy::handle(&proxy, config, caller, request).await.map_err(|(_, why)| why)
+    }
+}
+
+struct Echoes {
+    world: NodeWorld,
+    way: Way,
+    answers: usize,
+}
+
+impl Ping for Echoes {
+    fn send(&mut self) {
+        let is_answered = self.world.state().is_answered(self.world.node, self.way, Size::Small);
+        self.answers += usize::from(is_answered);
+    }
+
+    fn count_answers(&mut self) -> usize {
+        std::mem::take(&mut self.answers)
     }
 }
 
