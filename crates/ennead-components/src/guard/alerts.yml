@@ -9,14 +9,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} has lost packets while the other nodes reached each other"
-          runbook: "look for a flood in `ennead logs`; without one, `ennead node replace {{ $labels.instance }}` gives it another server"
+          runbook: "look for a flood in `ennead logs`; without one, give the node another server, as docs/guide/maintenance.md#replace-a-server says"
       - alert: DiskStalled
         expr: max by (instance) (label_replace(max by (node) (ennead_guard_stalled_disk), "instance", "$1", "node", "(.*)"))
         keep_firing_for: 1m
         labels: { severity: critical }
         annotations:
           summary: "a write to the disk of {{ $labels.instance }} has hung for 20 seconds"
-          runbook: "if it happens again, `ennead node replace {{ $labels.instance }}` gives it another server"
+          runbook: "if it happens again, give the node another server, as docs/guide/maintenance.md#replace-a-server says"
       - alert: MtuTooSmall
         expr: count(max by (one, other) (ennead_guard_small_mtu))
         keep_firing_for: 5m

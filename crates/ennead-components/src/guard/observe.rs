@@ -51,7 +51,7 @@ fn describe(faults: &Faults) -> Vec<String> {
     let mut warnings = Vec::new();
     for (node, fault) in &faults.half_dead {
         warnings.push(format!(
-                "in the last five minutes, {node} {fault}; if that goes on, run `ennead node replace {node}`"
+                "in the last five minutes, {node} {fault}; if that goes on, see docs/guide/maintenance.md#replace-a-server"
             ));
     }
 
