@@ -18,8 +18,8 @@ const FILES: [&str; 6] = [
 
 /// Prints a table. Needs root and Node.js.
 pub(crate) fn run() -> anyhow::Result<()> {
-    crate::run(crate::cargo().args(["build", "--quiet", "--package", "ennead"]))?;
-    let ennead = std::path::absolute("target/debug/ennead")?;
+    crate::run(crate::cargo().args(["build", "--release", "--package", "ennead"]))?;
+    let ennead = std::path::absolute("target/release/ennead")?;
     let image = Command::new(&ennead).args(["lab", "image"]).output()?;
     anyhow::ensure!(image.status.success(), "`ennead lab image` ended with {}", image.status);
     let image = String::from_utf8(image.stdout)?;

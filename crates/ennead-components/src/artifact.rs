@@ -23,7 +23,7 @@ pub struct Artifact {
 
 /// The Kubernetes binaries.
 pub const KUBE: Artifact = Artifact {
-    id: "kube-1.36.8-go1.27.5",
+    id: "kube-1.36.8-go1.27.5-2",
     needs: "Go 1.21 or newer, once, about ten minutes",
     sources: &[
         ("make", include_str!("../../../third-party/kubernetes/make")),
