@@ -32,8 +32,9 @@ const POWER_OFF_SIGNAL: &str = "38";
 /// Joins the control groups given before `--`, records its process, and executes the rest in a new
 /// session. Uses only builtins, so that its process id becomes the container's.
 ///
-/// Timers in a server may expire 1 ms late. By default, the Go runtime wakes up every 70 µs while
-/// its process is busy, and on shared CPUs these wake-ups cost more than the work.
+/// Timers in a server may expire 10 ms late, so that many share one wake-up. By default, the Go
+/// runtime wakes up every 70 µs while its process is busy, and on shared CPUs these wake-ups cost
+/// more than the work.
 const STARTER: &str = include_str!("start-container.sh");
 
 /// A drop-in for the image's `lab-containers.service`, and its path in a server.
