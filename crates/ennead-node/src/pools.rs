@@ -20,8 +20,7 @@ use serde::Deserialize;
 use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-const PAUSE: Duration = Duration::from_millis(500);
-const PAUSE_AFTER_ERROR: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_secs(2);
 const ROUND_MAX: Duration = Duration::from_secs(10);
 
 /// The settings of databases and roles, and the server's settings that PgBouncer remembers. The
@@ -80,7 +79,7 @@ pub async fn run(logins: &Logins<'_>) {
         if let Some(problem) = problem.as_ref().filter(|_| problem != last_problem) {
             tracing::info!(problem, "new settings cannot reach the pools; trying again");
         }
-        pause_for(if problem.is_some() { PAUSE_AFTER_ERROR } else { PAUSE }).await;
+        pause_for(PAUSE).await;
         last_problem = problem;
     }
 }

@@ -19,7 +19,9 @@ pub(super) fn check(cluster: &Cluster, context: &Context<'_>) -> Vec<Finding> {
     let voters = options.voters.iter().flatten();
     let mut findings = context.unknown_nodes("voter-unknown", &place("voters"), "voter", voters);
 
-    if options.heartbeat_interval_ms == 0 {
+    let heartbeat_ms = cluster.heartbeat_interval_ms(context.options);
+    let election_ms = cluster.election_timeout_ms(context.options);
+    if heartbeat_ms == 0 {
         findings.push(
             Finding::error(
                 "etcd-timing",
@@ -28,16 +30,14 @@ pub(super) fn check(cluster: &Cluster, context: &Context<'_>) -> Vec<Finding> {
             )
             .hint("etcd's default is 100"),
         );
-    } else if options.election_timeout_ms < options.heartbeat_interval_ms.saturating_mul(5)
-        || options.election_timeout_ms > ELECTION_TIMEOUT_MS_MAX
+    } else if election_ms < heartbeat_ms.saturating_mul(5) || election_ms > ELECTION_TIMEOUT_MS_MAX
     {
         findings.push(
             Finding::error(
                 "etcd-timing",
                 place("election_timeout_ms"),
                 format!(
-                    "the election timeout of {} ms is not between 5 heartbeats of {} ms and {ELECTION_TIMEOUT_MS_MAX} ms",
-                    options.election_timeout_ms, options.heartbeat_interval_ms
+                    "the election timeout of {election_ms} ms is not between 5 heartbeats of {heartbeat_ms} ms and {ELECTION_TIMEOUT_MS_MAX} ms"
                 ),
             )
             .hint("etcd's defaults are a heartbeat of 100 ms and a timeout of 1000 ms"),

@@ -31,6 +31,8 @@ pub struct Cluster {
     pub(super) data_directory: &'static str,
     /// Port for clients. Peers use the next one, metrics the one after that.
     pub(super) client_port: u16,
+    /// The default of `election_timeout_ms`.
+    election_ms: u32,
     /// Components whose nodes may read and write.
     pub(crate) clients: &'static [&'static ComponentName],
     /// Names of the certificates that those clients may present.
@@ -49,6 +51,7 @@ pub static DATABASE: Cluster = Cluster {
     name: components::ETCD,
     data_directory: "/var/lib/etcd/ennead",
     client_port: 2379,
+    election_ms: 1000,
     clients: &[components::ETCD, components::POSTGRES, components::GUARD, components::KEEPALIVED],
     identities: ETCD_CLIENTS,
     peer_identities: &["etcd-peer"],
@@ -62,6 +65,8 @@ pub static KUBERNETES: Cluster = Cluster {
     name: components::KUBERNETES_ETCD,
     data_directory: "/var/lib/etcd/kubernetes",
     client_port: 3379,
+    // No request of a user waits for it. An election must end before the controllers' lease does.
+    election_ms: 2500,
     clients: &[components::KUBERNETES_ETCD, components::KUBERNETES],
     identities: &["kubernetes-etcd", "kube-apiserver"],
     peer_identities: &["kubernetes-etcd-peer"],
@@ -118,6 +123,14 @@ impl Cluster {
 
     pub(super) fn options<'a>(&self, all: &'a crate::Options) -> &'a Options {
         if self.is_distributions_own() { &all.etcd } else { &all.kubernetes_etcd }
+    }
+
+    pub fn election_timeout_ms(&self, all: &crate::Options) -> u32 {
+        self.options(all).election_timeout_ms.unwrap_or(self.election_ms)
+    }
+
+    pub(super) fn heartbeat_interval_ms(&self, all: &crate::Options) -> u32 {
+        self.options(all).heartbeat_interval_ms.unwrap_or(self.election_timeout_ms(all) / 5)
     }
 
     /// Returns the cluster token, which keeps members of different clusters apart.

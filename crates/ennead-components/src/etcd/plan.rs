@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use askama::Template;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind};
 
+use super::Cluster;
 use super::action::{Action, Voters};
-use super::{Cluster, Options};
 use crate::action::{directory, file, metrics, metrics_port, peers, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::render::render;
@@ -28,7 +28,8 @@ struct Environment<'a> {
     address: String,
     cluster: &'a Cluster,
     quota_bytes: u64,
-    options: &'a Options,
+    heartbeat_ms: u32,
+    election_ms: u32,
     ca: &'a str,
     clients: String,
     client: Purpose<'a>,
@@ -51,7 +52,8 @@ pub(super) fn declare(cluster: &Cluster, context: &Context<'_>, node: &Node) -> 
         address: node.address.to_string(),
         cluster,
         quota_bytes,
-        options,
+        heartbeat_ms: cluster.heartbeat_interval_ms(context.options),
+        election_ms: cluster.election_timeout_ms(context.options),
         ca: CA_PATH,
         clients: identities(cluster.identities),
         client: cluster.client,

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use ennead_model::{Finding, Node, components};
 
 use super::NAME;
-use crate::Context;
 use crate::cloud_token::holds_token;
+use crate::{Context, etcd};
 
 /// Minimum number of guards: the one on the dead node, and two others that confirm its death.
 const GUARDS_MIN: usize = 3;
@@ -61,7 +61,7 @@ fn settings(context: &Context<'_>) -> Vec<Finding> {
         .map(|what| Finding::error("guard-timing", "components.guard.timing", what))
         .collect();
 
-    let elections_ms = context.options.etcd.election_timeout_ms.saturating_mul(3) / 2;
+    let elections_ms = etcd::DATABASE.election_timeout_ms(context.options).saturating_mul(3) / 2;
     let min_s = LEASE_S_MIN.max(elections_ms.div_ceil(1000));
     if options.lease_s < min_s {
         let what =

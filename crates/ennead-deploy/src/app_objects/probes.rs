@@ -86,7 +86,7 @@ pub(super) fn add_probes(container: &mut Container, app: &App, port: u16, host: 
     };
 
     container.startup_probe = Some(timed(start, period, PROBE_MAX_S, START_MAX_S / period));
-    container.readiness_probe = Some(timed(ready, 1, BUSY_MAX_S, 3));
+    container.readiness_probe = Some(timed(ready, 2, BUSY_MAX_S, 2));
     // Error responses do not restart the replica, because the database may be down. Two minutes
     // without a response do.
     container.liveness_probe = Some(timed(status_below(ANY_STATUS, None), 40, BUSY_MAX_S + 10, 3));

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use ennead_components::{Options, holds_token};
+use ennead_components::{Options, etcd, holds_token};
 use ennead_model::{
     ComponentName, Fleet, Node, NodeName, SiteName, Timing, VolumeName, components,
 };
@@ -35,7 +35,7 @@ impl Settings {
         Self {
             ttl_s: options.postgres.ttl_s,
             loop_wait_s: options.postgres.loop_wait_s,
-            election_ms: options.etcd.election_timeout_ms,
+            election_ms: etcd::DATABASE.election_timeout_ms(options),
             silent_ms: silent_ms(&options.guard.timing),
             guard_lease_ms: options.guard.lease_s.saturating_mul(1000),
         }

@@ -1,4 +1,5 @@
--- Written by ennead. Keeps reads away from replicas that fail the check of the backend `fresh`.
+-- Written by ennead. Keeps reads away from replicas that fail the check of the backend `fresh`, and spares Patroni
+-- the checks of unused ones.
 -- `lua-load` names the backend for reads, the one that finds the primary, and perhaps a second one for reads.
 local reads, writes, more_reads = ...
 -- Longer than a query can hold up the replay (`max_standby_streaming_delay`).
@@ -26,6 +27,13 @@ core.register_task(function()
         server:set_weight(is_behind and "0" or "1")
         if stalled_s[name] >= STALLED_S then server:shut_sess() end
       end
+
+      -- While nobody reads from a fresh replica, the slower check of `fresh` does for both.
+      local server = core.backends[reads].servers[name]
+      local is_unused = server:get_cur_sess() == 0
+        and not (more_reads and core.backends[more_reads].servers[name]:get_cur_sess() > 0)
+      local status = is_unused and check.status == "UP" and server:get_stats().status
+      if status == "UP" or status == "no check" then server:check_disable() else server:check_enable() end
     end
     core.msleep(1000)
   end
