@@ -219,6 +219,17 @@ class Tests(unittest.TestCase):
         wait_until("the replica gets the reads", lambda: reader() == REPLICA)
         self.session = connect()
 
+    def test_0_an_unused_replica_is_checked_again_for_a_short_read_and_when_its_pooler_dies(self):
+        def is_paused():
+            return re.search("^read,two,.*,no check,", tell(ADMIN, "show stat"), re.M)
+
+        self.session.close()
+        for wake in [reader, lambda: tell(ADMIN, "set server poolers/two check-port 1")]:
+            wait_until("its check pauses", is_paused)
+            wake()
+            wait_until("its check resumes", lambda: not is_paused(), pause=0.02)
+        tell(ADMIN, "set server poolers/two check-port 5432")
+
     def test_1_an_idle_primary_makes_no_replica_look_stale(self):
         sql(PRIMARY, "SELECT pg_switch_wal()")
         end = time.monotonic() + 6

@@ -4,6 +4,29 @@
 local reads, writes, more_reads = ...
 -- Longer than a query can hold up the replay (`max_standby_streaming_delay`).
 local STALLED_S = 120
+-- Rounds without a reader after which a replica counts as unused: enough for the checks to find a dead one.
+local UNUSED_ROUNDS = 10
+
+-- While nobody reads from a replica, and nothing says that it has changed, the slower check of `fresh` does for both.
+local totals, unused_rounds = {}, {}
+local function pause_if_unused(name, is_fresh)
+  local open, total = 0, 0
+  for _, backend in ipairs({ reads, more_reads }) do
+    local stats = core.backends[backend].servers[name]:get_stats()
+    open, total = open + stats.scur, total + stats.stot
+  end
+
+  -- Only a load balancer reads through poolers.
+  local poolers = core.backends.poolers
+  local is_in_doubt = not is_fresh or core.backends[writes].servers[name]:get_stats().status ~= "DOWN"
+    or (poolers and poolers.servers[name]:get_stats().status ~= "UP")
+  local is_unused = open == 0 and total == totals[name] and not is_in_doubt
+  totals[name], unused_rounds[name] = total, is_unused and unused_rounds[name] + 1 or 0
+
+  local server = core.backends[reads].servers[name]
+  local status = unused_rounds[name] >= UNUSED_ROUNDS and server:get_stats().status
+  if status == "UP" or status == "no check" then server:check_disable() else server:check_enable() end
+end
 
 core.register_task(function()
   local fresh, positions, stalled_s = core.backends.fresh, {}, {}
@@ -27,13 +50,7 @@ core.register_task(function()
         server:set_weight(is_behind and "0" or "1")
         if stalled_s[name] >= STALLED_S then server:shut_sess() end
       end
-
-      -- While nobody reads from a fresh replica, the slower check of `fresh` does for both.
-      local server = core.backends[reads].servers[name]
-      local is_unused = server:get_cur_sess() == 0
-        and not (more_reads and core.backends[more_reads].servers[name]:get_cur_sess() > 0)
-      local status = is_unused and check.status == "UP" and server:get_stats().status
-      if status == "UP" or status == "no check" then server:check_disable() else server:check_enable() end
+      pause_if_unused(name, check.status == "UP")
     end
     core.msleep(1000)
   end
