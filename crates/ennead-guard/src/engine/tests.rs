@@ -414,14 +414,18 @@ fn a_calm_guard_asks_little_and_repeats_a_vote_only_if_it_is_lost_or_accuses() {
 fn a_guard_that_is_late_asks_less_often_and_suspects_nobody_until_it_is_punctual() {
     let mut bench = Bench::new();
     bench.alive = false;
-    bench.routine.clear();
-    for _ in 0..60 {
-        bench.now_ms += 400;
-        bench.run(100);
-    }
+    let mut probes_in = |late_ticks: usize| {
+        bench.routine.clear();
+        for _ in 0..late_ticks {
+            bench.now_ms += 400;
+            bench.run(100);
+        }
+        let verdict = bench.guard.view(bench.now_ms).verdicts[&name("p")];
+        (bench.routine.iter().filter(|it| *it == "probe p").count(), verdict)
+    };
 
-    assert_eq!(bench.routine.iter().filter(|it| *it == "probe p").count(), 30);
-    assert_eq!(bench.guard.view(bench.now_ms).verdicts[&name("p")], Verdict::Unknown);
+    assert_eq!(probes_in(4), (4, Verdict::Unknown), "it soon stops holding the others up");
+    assert_eq!(probes_in(60), (30, Verdict::Unknown));
     assert_eq!(bench.sent(), Vec::<&str>::new());
 
     bench.run(3_000);

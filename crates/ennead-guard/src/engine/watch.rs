@@ -24,9 +24,10 @@ impl Guard {
     pub(super) fn tick(&mut self, now_ms: u64, out: &mut Vec<Command>) {
         let timing = &self.settings.timing;
         let factor = if self.is_late(now_ms) { LATE_FACTOR } else { 1 };
-        let due = |last: Option<u64>, interval_ms: u64| {
-            last.is_none_or(|last| now_ms.saturating_sub(last) >= interval_ms * factor)
+        let is_due = |last: Option<u64>, interval_ms: u64| {
+            last.is_none_or(|last| now_ms.saturating_sub(last) >= interval_ms)
         };
+        let due = |last, interval_ms| is_due(last, interval_ms * factor);
         let is_quiet = self.is_quiet(now_ms);
         let read_interval_ms = match self.state.phase {
             Phase::Follower if is_quiet && !self.state.is_changed => timing.calm_every_ms,
@@ -35,7 +36,10 @@ impl Guard {
             _ => timing.probe_every_ms / 3,
         };
 
-        let probe_due = due(self.state.probed_ms, timing.probe_every_ms);
+        // The others wait for this guard's verdict on the primary, so only an abstainer may rest.
+        let verdict = self.primary().map(|primary| self.verdict(primary, now_ms));
+        let slowdown = if verdict == Some(Verdict::Unknown) { factor } else { 1 };
+        let probe_due = is_due(self.state.probed_ms, timing.probe_every_ms * slowdown);
         let replicas_due = !is_quiet || due(self.state.replicas_probed_ms, timing.calm_every_ms);
         let vote_due = self.must_repeat_vote() && due(self.state.voted.at_ms, timing.vote_every_ms);
         let read_due = due(self.state.read_ms, read_interval_ms);
