@@ -96,6 +96,12 @@ impl Bench {
 
     fn give(&mut self, event: Event) {
         for command in self.guard.step(self.now_ms, event) {
+            match &command {
+                Command::Probe { node } => self.routine.push(format!("probe {node}")),
+                Command::ReadCluster { .. } => self.routine.push("read".to_owned()),
+                Command::WriteVote { .. } => self.routine.push("vote".to_owned()),
+                _ => {}
+            }
             if let Some(answer) = self.answer(command) {
                 self.give(answer);
             }
@@ -109,7 +115,6 @@ impl Bench {
     fn answer(&mut self, command: Command) -> Option<Event> {
         Some(match command {
             Command::Probe { node } => {
-                self.routine.push(format!("probe {node}"));
                 let reached = node != name("p") || self.alive;
                 let reach = if reached { Reach::Reached } else { Reach::Silent };
                 Event::Probed { node, sent_ms: self.now_ms, reach }
@@ -123,7 +128,6 @@ impl Bench {
                 Event::VotesRead { request, votes: Some(vec![vote]) }
             }
             Command::ReadCluster { request } => {
-                self.routine.push("read".to_owned());
                 Event::ClusterRead { request, seen: Some(Box::new(self.seen.clone())) }
             }
             Command::WriteIntent { request, intent, writing } => {
@@ -176,10 +180,7 @@ impl Bench {
                 self.reported.push(evidence.what);
                 return None;
             }
-            Command::WriteVote { .. } => {
-                self.routine.push("vote".to_owned());
-                return None;
-            }
+            Command::WriteVote { .. } => return None,
         })
     }
 

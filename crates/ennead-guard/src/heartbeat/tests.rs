@@ -150,9 +150,9 @@ fn short_faults_add_up_and_a_quiet_minute_ends_them() {
 fn one_lost_packet_makes_all_nodes_hurry_for_a_while_and_a_death_does_not() {
     let mut network = Network::new();
     let mut rate = |loss: &dyn Fn(usize, usize, u64) -> u64| {
-        network.run(4, |from, to, now_ms| loss(from, to, now_ms));
+        network.run(4, loss);
         network.sent = 0;
-        network.run(10, |from, to, now_ms| loss(from, to, now_ms));
+        network.run(10, loss);
         network.sent / 10 / (WORKER + 1)
     };
 
