@@ -67,9 +67,14 @@ impl Priority {
     }
 }
 
-/// Lowers the weight of SSH sessions. On a cloud's servers, they are in a slice of their own, which
-/// by default counts as much as all services together.
-pub(crate) fn lower_ssh_sessions(declaration: &mut Declaration) {
+/// Lets an operator log in to an overloaded node, and lowers the weight of her session. On a cloud's
+/// servers, sessions are in a slice of their own, which by default counts as much as all services
+/// together.
+pub(crate) fn rank_ssh(declaration: &mut Declaration) {
+    let [drop_ins, drop_in] = Priority::Public.drop_in("ssh.service");
+    declaration.directories.push(drop_ins);
+    declaration.files.push(drop_in);
+
     let dir = "/etc/systemd/system/user.slice.d";
     let settings = "# Written by ennead.\n[Slice]\nCPUWeight=10\n";
     declaration.directories.push(directory(dir, "root", "root", 0o755));

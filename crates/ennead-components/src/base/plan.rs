@@ -125,7 +125,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ..offers(context, node)
     };
 
-    crate::priority::lower_ssh_sessions(&mut declaration);
+    crate::priority::rank_ssh(&mut declaration);
     let mut watches = vec![HOST_KEY_PATH.into(), SSHD_PATH.into()];
     if node.components.contains(components::KUBERNETES) {
         declaration.files.extend(deploy_keys::files(context, node));

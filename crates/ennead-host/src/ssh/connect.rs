@@ -12,6 +12,7 @@ use rustix::io::Errno;
 use secrecy::{ExposeSecret as _, SecretString};
 use tokio::sync::OnceCell;
 
+use crate::clock::Stopwatch;
 use crate::host::HostError;
 use crate::private::PrivateFile;
 use crate::{disk, environment, files, local};
@@ -23,6 +24,24 @@ pub const PERSIST_SECONDS: u32 = 60;
 /// Timeout for connecting, in seconds. A machine in the same region takes well under one second. A
 /// booting machine drops packets, so a new attempt is better than a longer timeout.
 const CONNECT_SECONDS: u64 = 5;
+
+/// How long a connection may take, and how long it may then be silent.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Patience {
+    connect_s: u64,
+    /// Keepalives without an answer, three seconds apart.
+    keepalives: u32,
+}
+
+impl Patience {
+    /// The master notices a power loss after 9 to 12 s.
+    pub(super) const USUAL: Self = Self { connect_s: CONNECT_SECONDS, keepalives: 3 };
+    /// For a person who needs a shell on an overloaded machine. sshd allows two minutes for a login.
+    const LONG: Self = Self { connect_s: 60, keepalives: 40 };
+}
+
+/// Time between two messages while a login is slow.
+const SLOW_LOGIN_NOTICE: Duration = Duration::from_secs(20);
 
 /// Timeout for checking whether an existing connection still works, and for closing it.
 const ALIVE: Duration = Duration::from_millis(2500);
@@ -103,7 +122,7 @@ pub(super) async fn session(
         return Ok(session);
     }
 
-    start_master(&control, target, key).await?;
+    start_master(&control, target, key, Patience::USUAL).await?;
     Ok(Session::resume_mux(control.as_std_path().into(), None))
 }
 
@@ -152,6 +171,7 @@ pub(super) async fn start_master(
     control: &Utf8Path,
     target: &SshTarget,
     key: &Identity,
+    patience: Patience,
 ) -> Result<(), HostError> {
     static NUMBER: AtomicU64 = AtomicU64::new(0);
     let local_error = |source| disk::failed("this machine", "connect over", control)(source);
@@ -164,7 +184,7 @@ pub(super) async fn start_master(
     let log = PrivateFile::create(b"").map_err(local_error)?;
     let keys = key.files().map_err(local_error)?;
 
-    let mut args = common_options(target, &keys, &known_hosts).await;
+    let mut args = common_options(target, &keys, &known_hosts, patience).await;
     args.extend(["-M", "-S", socket.as_str(), "-f", "-N", "-T"].map(str::to_owned));
     args.extend(["-o".to_owned(), format!("ControlPersist={PERSIST_SECONDS}")]);
     args.extend(["--".to_owned(), target.address.clone()]);
@@ -176,7 +196,7 @@ pub(super) async fn start_master(
         |source| HostError::Start { host: target.name.clone(), command: "ssh".to_owned(), source };
     let mut child = process.spawn().map_err(start)?;
 
-    let limit = Duration::from_secs(CONNECT_SECONDS * 2);
+    let limit = Duration::from_secs(patience.connect_s * 2);
     let Ok(status) = tokio::time::timeout(limit, child.wait()).await else {
         let why = format!("no SSH session within {} s", limit.as_secs());
         return Err(HostError::Unreachable { host: target.name.clone(), why });
@@ -191,6 +211,7 @@ async fn common_options(
     target: &SshTarget,
     keys: &[PrivateFile],
     known_hosts: &PrivateFile,
+    patience: Patience,
 ) -> Vec<String> {
     let options = [
         "BatchMode=yes".to_owned(),
@@ -202,10 +223,9 @@ async fn common_options(
         "CheckHostIP=no".to_owned(),
         "IdentitiesOnly=yes".to_owned(),
         "PreferredAuthentications=publickey".to_owned(),
-        format!("ConnectTimeout={CONNECT_SECONDS}"),
-        // With these two options, the master notices a power loss after 9 to 12 s.
+        format!("ConnectTimeout={}", patience.connect_s),
         "ServerAliveInterval=3".to_owned(),
-        "ServerAliveCountMax=3".to_owned(),
+        format!("ServerAliveCountMax={}", patience.keepalives),
         format!("KexAlgorithms={}", key_exchange().await),
     ];
 
@@ -263,8 +283,16 @@ pub async fn open_shell(
     let _timed = super::timing::Timed::begin(&target.name, &program);
 
     let directory = control_directory();
-    drop(session(&directory, target, key).await?);
     let control = control_path(&directory, target, key);
+    let begun = Stopwatch::start();
+    if let Err(error) = session(&directory, target, key).await {
+        // A refusal comes at once, and a machine that is off accepts no connection.
+        let has_timed_out = begun.elapsed().as_secs() >= CONNECT_SECONDS;
+        if !has_timed_out || !accepts_connections(target).await {
+            return Err(error);
+        }
+        log_in_slowly(&control, target, key).await?;
+    }
 
     // ssh does not say that its master has gone, and a command may end with the same status.
     let status = run_attached(&control, target, argv).await?;
@@ -274,6 +302,25 @@ pub async fn open_shell(
         return Err(HostError::Unreachable { host: target.name.clone(), why: why.to_owned() });
     }
     Ok(status)
+}
+
+async fn accepts_connections(target: &SshTarget) -> bool {
+    let connect = tokio::net::TcpStream::connect((target.address.as_str(), target.port));
+    matches!(tokio::time::timeout(ALIVE, connect).await, Ok(Ok(_)))
+}
+
+async fn log_in_slowly(
+    control: &Utf8Path,
+    target: &SshTarget,
+    key: &Identity,
+) -> Result<(), HostError> {
+    let mut login = std::pin::pin!(start_master(control, target, key, Patience::LONG));
+    loop {
+        tracing::warn!("{} is overloaded or frozen; still waiting for a login", target.name);
+        if let Ok(result) = tokio::time::timeout(SLOW_LOGIN_NOTICE, &mut login).await {
+            return result;
+        }
+    }
 }
 
 async fn run_attached(

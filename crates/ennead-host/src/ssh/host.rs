@@ -179,8 +179,13 @@ impl SshHost {
                 if !self.is_refused(&opened).await {
                     break;
                 }
-                Box::pin(connect::start_master(&login.control, &login.target, &login.identity))
-                    .await?;
+                Box::pin(connect::start_master(
+                    &login.control,
+                    &login.target,
+                    &login.identity,
+                    connect::Patience::USUAL,
+                ))
+                .await?;
                 opened = self.open_session(line).await;
             }
         }
