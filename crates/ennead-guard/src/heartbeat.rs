@@ -30,6 +30,8 @@ const PROBE_EVERY: u64 = 2;
 const WITHOUT_PROBE_MAX: u64 = 4 * PROBE_EVERY;
 /// After this time without a heartbeat, a link is silent, and its sender's report no longer counts.
 const SILENT_MS: u64 = 3_000;
+/// How long a guard needs to learn that another one finds it silent, and to write its vote again.
+const NOTICE_MS: u64 = 600;
 /// From this many lost heartbeats among the last 64, a link is lossy. That is 8 %.
 const LOSSY: u32 = 5;
 /// How long a fault must last for a switchover or an alert, in milliseconds.
@@ -235,6 +237,24 @@ impl Heartbeats {
     /// Returns the milliseconds since a node's last heartbeat; `None` if it has sent none.
     pub fn silence_ms(&self, now_ms: u64, node: &NodeName) -> Option<u64> {
         self.senders.get(node).map(|sender| now_ms.saturating_sub(sender.at_ms))
+    }
+
+    /// Returns whether every other guard has just said that it hears this one.
+    pub fn is_heard_by_all_guards(&self, now_ms: u64) -> bool {
+        let hears_this_one = |sender: &Sender| {
+            now_ms.saturating_sub(sender.at_ms) < 2 * CALM_EVERY_MS
+                && sender.last.hears.get(&self.own).is_some_and(|link| *link != Link::Silent)
+        };
+        let mut others = self.guards.iter().filter(|guard| **guard != self.own);
+        others.all(|guard| self.senders.get(guard).is_some_and(hears_this_one))
+    }
+
+    /// Returns the guards that have been silent for so long that they must know it, if they run.
+    pub fn unheard_guards(&self, now_ms: u64) -> BTreeSet<NodeName> {
+        let is_unheard = |guard: &&NodeName| {
+            self.silence_ms(now_ms, guard).is_some_and(|ms| ms >= SILENT_MS + NOTICE_MS)
+        };
+        self.guards.iter().filter(is_unheard).cloned().collect()
     }
 
     /// Returns the nodes whose own network is bad now. A flood of a node's public link looks the

@@ -4,6 +4,8 @@
 //! number. Late answers and duplicates are ignored. The daemon must not deliver answers to requests
 //! of an earlier process, because each process numbers its requests from 1.
 
+use std::collections::BTreeSet;
+
 use ennead_model::NodeName;
 
 use crate::detect::Reach;
@@ -23,6 +25,13 @@ pub enum Event {
     Changed,
     /// This guard's last vote may not be in etcd: its write failed, or its lease has ended.
     VoteLost,
+    /// What the heartbeats say about the other guards. Expected before each tick.
+    Heard {
+        /// The guards whose heartbeats do not arrive.
+        unheard: BTreeSet<NodeName>,
+        /// Whether all guards get this one's heartbeats.
+        is_heard: bool,
+    },
     /// A probe that was sent at `sent_ms` ended.
     Probed {
         /// The probed node.

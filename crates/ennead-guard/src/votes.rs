@@ -172,11 +172,15 @@ pub fn is_dead(
 /// Does not rely on other machines' clocks: a vote is as old as the last read that did not contain
 /// it. A vote that a node is silent counts only while it is recent, so one from the first read does
 /// not count until it changes. Other votes can only prevent a fence. They count while they exist,
-/// which is as long as the majority renews their observer's lease.
+/// which is as long as the majority renews their observer's lease. But a new leader of etcd extends
+/// a dead observer's lease too. So an observer that is not heard repeats its vote, and that vote
+/// must be recent as well.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct VoteBook {
     read_at_ms: Option<u64>,
     votes: BTreeMap<NodeName, (Vote, Option<u64>)>,
+    /// The observers whose heartbeats do not arrive.
+    pub unheard: BTreeSet<NodeName>,
 }
 
 impl VoteBook {
@@ -210,11 +214,16 @@ impl VoteBook {
             let age_ms = born_ms.map(|at| now_ms.saturating_sub(at));
             let fresh = age_ms.is_some_and(|age| age <= timing.vote_max_age_ms);
             let verdict = vote.verdicts.get(node).copied().unwrap_or(Verdict::Unknown);
+            let in_majority = if verdict.is_silent() {
+                fresh && vote.in_majority
+            } else {
+                fresh || !self.unheard.contains(&vote.observer)
+            };
 
             ballots.push(Ballot {
                 observer: vote.observer.clone(),
                 domain: domain.clone(),
-                in_majority: !verdict.is_silent() || (fresh && vote.in_majority),
+                in_majority,
                 verdict,
             });
         }

@@ -23,10 +23,11 @@ pub struct Timing {
     /// `probe_every_ms` slower, and tolerates pauses that are longer by the same time.
     pub misses: u32,
     /// Time between two votes that the primary is silent, and between the leading guard's reads of
-    /// the cluster. A changed vote is written at once, and any other vote is not repeated.
+    /// the cluster. A changed vote is written at once, and any other vote is repeated only while
+    /// the guards do not all hear each other.
     pub vote_every_ms: u64,
-    /// Age above which a vote that a node is silent no longer counts. Other votes can only prevent
-    /// a fence, and count until their guard's lease ends. At least three `vote_every_ms`, or one
+    /// Age above which a vote that a node is silent no longer counts. The same holds for any
+    /// vote of a guard that sends no heartbeats; other votes count until their lease ends. At least three `vote_every_ms`, or one
     /// lost write silences a healthy observer.
     pub vote_max_age_ms: u64,
     /// While the primary answers: the time between two probes of a replica, and between two reads

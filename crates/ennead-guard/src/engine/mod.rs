@@ -109,6 +109,8 @@ struct Voted {
     at_ms: Option<u64>,
     verdicts: BTreeMap<NodeName, Verdict>,
     is_lost: bool,
+    /// Whether a guard that does not hear this one would let the vote expire.
+    is_doubted: bool,
 }
 
 #[derive(Debug, Default)]
@@ -165,6 +167,10 @@ impl Guard {
             Event::Tick => self.tick(now_ms, out),
             Event::Changed => self.state.is_changed = true,
             Event::VoteLost => self.state.voted.is_lost = true,
+            Event::Heard { unheard, is_heard } => {
+                self.state.book.unheard = unheard;
+                self.state.voted.is_doubted = !is_heard;
+            }
             Event::Probed { node, sent_ms, reach } => {
                 let is_late = self.is_late(now_ms);
                 self.state.detectors.entry(node).or_default().probed(sent_ms, reach, is_late);

@@ -78,10 +78,11 @@ impl Guard {
         self.primary().is_none_or(|primary| primary == node)
     }
 
-    /// Returns whether the last vote is lost, or could lead to a fence and so must stay recent.
+    /// Returns whether the last vote is lost, or counts only while it is recent.
     fn must_repeat_vote(&self) -> bool {
-        let Voted { verdicts, is_lost, .. } = &self.state.voted;
-        *is_lost || verdicts.iter().any(|(node, it)| it.is_silent() && self.may_be_primary(node))
+        let Voted { verdicts, is_lost, is_doubted, .. } = &self.state.voted;
+        let accuses = verdicts.iter().any(|(node, it)| it.is_silent() && self.may_be_primary(node));
+        *is_lost || *is_doubted || accuses
     }
 
     /// Returns whether the primary answers and this guard is not fencing a node. Then reads can be

@@ -153,4 +153,7 @@ fn a_vote_that_prevents_a_fence_counts_as_long_as_it_exists() {
     let mut book = VoteBook::default();
     book.read(1_000, votes);
     assert!(counts(&book, 1_000) && counts(&book, 1_000_000));
+
+    book.unheard.insert(name("a"));
+    assert!(!counts(&book, 1_000), "unless its observer is not heard, and does not repeat it");
 }

@@ -65,8 +65,15 @@ impl Daemon {
 
     /// Tells the guard that time has passed.
     pub(crate) fn tick(&mut self) {
+        let (now_ms, heartbeats) = (self.tasks.now_ms(), self.tasks.heartbeats());
+        let unheard = heartbeats.unheard_guards(now_ms);
+        let is_heard = heartbeats.is_heard_by_all_guards(now_ms);
+        let has_stalled_disk = !heartbeats.stalled_disks(now_ms).is_empty();
+        drop(heartbeats);
+
+        self.step(Event::Heard { unheard, is_heard });
         // No watch reports whether the WAL still moves.
-        if !self.tasks.heartbeats().stalled_disks(self.tasks.now_ms()).is_empty() {
+        if has_stalled_disk {
             self.step(Event::Changed);
         }
         self.step(Event::Tick);

@@ -157,13 +157,11 @@ fn fence(settings: &Settings, circumstances: Circumstances) -> Formula {
         terms.push(election(settings));
     }
     if circumstances.instance {
-        // A new leader of etcd renews every lease, and adds its election timeout.
-        let extension_ms = if circumstances.voter { settings.election_ms } else { 0 };
         terms.push(Term {
-            what: "a lost guard's vote and leadership end",
+            what: "the lost leader of the guards is replaced",
             from: "the guards' lease".to_owned(),
             least_ms: 0,
-            most_ms: settings.guard_lease_ms.saturating_add(extension_ms),
+            most_ms: settings.guard_lease_ms,
         });
     }
 

@@ -20,6 +20,7 @@ use crate::etcd::gateway::Gateway;
 use crate::etcd::wire::{LeaseAnswer, MemberHeader, MemberStatus, Number};
 use crate::etcd::{Compare, EtcdError, Keys, Kv, Part, Txn, TxnAnswer};
 
+const ELECTION_TIMEOUT: Duration = Duration::from_secs(1);
 /// etcd waits between one and two election timeouts.
 const ELECTION: Duration = Duration::from_millis(1_500);
 
@@ -33,6 +34,7 @@ pub(super) struct Cluster {
     /// The TTL and the end of each lease.
     leases: BTreeMap<i64, (Duration, Duration)>,
     last_lease: i64,
+    pub(super) votes_written: usize,
     watches: Vec<(Keys, Arc<Notify>)>,
 }
 
@@ -54,6 +56,7 @@ impl Cluster {
             keys: BTreeMap::new(),
             leases: BTreeMap::new(),
             last_lease: 0,
+            votes_written: 0,
             watches: Vec::new(),
         }
     }
@@ -83,6 +86,7 @@ impl Cluster {
             lease: Number(lease.unwrap_or(0)),
         };
         self.keys.insert(key.to_owned(), kv);
+        self.votes_written += usize::from(key.contains("/votes/"));
         self.notify(key);
     }
 
@@ -184,12 +188,12 @@ impl State {
         }
     }
 
-    /// A new leader starts all leases again.
-    fn lead_etcd(&mut self, member: NodeId) {
+    /// A new leader starts all leases again, and adds its election timeout.
+    pub(super) fn lead_etcd(&mut self, member: NodeId) {
         self.note_of(member, "leads etcd");
         self.etcd.leader = Some(member);
         for (ttl, end) in self.etcd.leases.values_mut() {
-            *end = self.now + *ttl;
+            *end = self.now + *ttl + ELECTION_TIMEOUT;
         }
     }
 

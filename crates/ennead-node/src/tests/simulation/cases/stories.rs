@@ -1,5 +1,7 @@
 //! Single faults, each with one rule that must hold.
 
+use std::time::Duration;
+
 use super::super::network::Fault;
 use super::{Layout, Simulation, seconds};
 
@@ -173,4 +175,36 @@ async fn a_worker_with_volumes_is_not_fenced_if_that_is_forbidden_for_the_primar
         let has_moved = holder.is_some_and(|holder| holder != worker);
         platform.expect(has_moved == is_fenced, "the volume moves only after a fence");
     }
+}
+
+/// A new leader of etcd extends every lease, and so the last vote of a dead guard.
+#[tokio::test(start_paused = true)]
+async fn a_guard_that_dies_with_the_leader_of_etcd_does_not_hold_the_fence_up() {
+    let mut platform = Simulation::of_preset("default").await;
+    let (primary, witness) = (platform.state().primary().unwrap(), platform.node("crm-svc-ash-1"));
+    platform.state().lead_etcd(witness);
+    platform.run_for(seconds(5)).await;
+
+    platform.cause(witness, Fault::PowerLoss);
+    platform.cause(primary, Fault::Hang);
+    // The cloud takes one of these seconds. The lease would end after more than five.
+    platform.run_for(Duration::from_millis(5_750)).await;
+
+    let fenced = platform.state().cloud.fenced.clone();
+    platform.expect(fenced == [primary], "the primary is switched off");
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_guards_write_no_votes_until_one_of_them_is_not_heard() {
+    let mut platform = Simulation::of_preset("default").await;
+    platform.run_for(seconds(5)).await;
+    let votes = |platform: &Simulation| platform.state().etcd.votes_written;
+
+    let before = votes(&platform);
+    platform.run_for(seconds(30)).await;
+    platform.expect(votes(&platform) == before, "no vote is written");
+
+    platform.cause(platform.node("crm-svc-hil-1"), Fault::PowerLoss);
+    platform.run_for(seconds(12)).await;
+    platform.expect(votes(&platform) >= before + 45, "five guards vote every second");
 }
