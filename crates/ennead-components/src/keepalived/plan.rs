@@ -10,13 +10,15 @@ use super::NAME;
 use super::entry::{
     CLIENT, DIR, MASTER_ADDRESS, PROXY_PORT, TOKEN_PATH, address, config, in_same_site, is_proxy,
 };
-use crate::action::{directory, file, passes, peers, port, tcp, unit};
+use crate::action::{directory, file, passes, peers, port, script, tcp, unit};
 use crate::cloud_token::token_file;
 use crate::leaf::{CA_PATH, leaf};
 use crate::render::{render, to_toml};
 use crate::{Context, Declaration, Priority, Protocol, haproxy};
 
 const KEEPALIVED_PATH: &str = "/etc/keepalived/keepalived.conf";
+/// A file of its own, because Keepalived refuses to run `/bin/sh`, which is a link.
+const WATCHDOG_PATH: &str = "/etc/keepalived/watchdog";
 const DROP_IN_PATH: &str = "/etc/systemd/system/keepalived.service.d/ennead.conf";
 const CONFIG_PATH: &str = "/etc/ennead/entry.toml";
 /// The names that need a public certificate, as a JSON list. The daemon notices changes itself, so
@@ -113,6 +115,7 @@ fn elect(context: &Context<'_>, node: &Node, declaration: &mut Declaration) {
     ]);
     declaration.files.extend([
         file(KEEPALIVED_PATH, render(&config)),
+        script(WATCHDOG_PATH, include_str!("templates/watchdog")),
         file(DROP_IN_PATH, include_str!("templates/drop-in.conf")),
     ]);
 

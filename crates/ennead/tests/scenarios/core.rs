@@ -65,6 +65,11 @@ pub(super) fn checks() -> Checks {
         kill_entry,
     );
 
+    checks.run("Keepalived resets its watchdog", |lab| {
+        let status = "systemctl show --value --property StatusText,NRestarts keepalived | sort";
+        assert_eq!(lab.on_ok("core-3", status), "0\nruns its scripts\n");
+    });
+
     checks.run("a busy HAProxy keeps the address, and a frozen one does not", |lab| {
         let read = "cat /run/ennead-entry/unfit";
         wait_until("HAProxy answers", || lab.on("core-3", read).out == "0\n");
