@@ -312,7 +312,7 @@ const OFFERED: &[(&str, &str)] = &[
                   request shares"),
     ("pgbouncer", "Renewal memory_mib"),
     ("haproxy", "CUT_SESSIONS DIRECT_PORT PAUSE_CHECKS PODS_PATH PUBLIC_PATH PUBLIC_SOCKET \
-                 PUBLIC_STATUS_PORT PUBLIC_UNIT READ_PORT SOCKET STEER_READS WRITE_PORT \
+                 PUBLIC_UNIT READ_PORT SOCKET STEER_READS WRITE_PORT \
                  entries gate public_names route_ports"),
     ("pooler", "PLAIN_PORT PLAIN_READ_PORT PORT READ_SESSIONS_PORT SESSIONS_PORT host"),
     ("valkey", "Cache PROBE_SECRET cache_secret caches host replicas_least variables"),

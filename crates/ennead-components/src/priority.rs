@@ -67,9 +67,9 @@ impl Priority {
     }
 }
 
-/// Lets an operator log in to an overloaded node, and lowers the weight of her session. On a cloud's
-/// servers, sessions are in a slice of their own, which by default counts as much as all services
-/// together.
+/// Lets an operator log in to an overloaded node, and lowers the weight of her session. On a
+/// cloud's servers, sessions are in a slice of their own, which by default counts as much as all
+/// services together.
 pub(crate) fn rank_ssh(declaration: &mut Declaration) {
     let [drop_ins, drop_in] = Priority::Public.drop_in("ssh.service");
     declaration.directories.push(drop_ins);

@@ -5,8 +5,9 @@
 //! sender hears the others, so every node knows the links without etcd, which a bad network may cut
 //! off. Heartbeats are small, so a large packet follows every second one.
 //!
-//! While nothing is lost, a node sends one heartbeat a second, and another one whenever it has news.
-//! Judging a lossy link takes many more, so a node that misses a packet asks all others to hurry.
+//! While nothing is lost, a node sends one heartbeat a second, and another one whenever it has
+//! news. Judging a lossy link takes many more, so a node that misses a packet asks all others to
+//! hurry.
 
 mod blame;
 

@@ -27,8 +27,8 @@ pub struct Timing {
     /// the guards do not all hear each other.
     pub vote_every_ms: u64,
     /// Age above which a vote that a node is silent no longer counts. The same holds for any
-    /// vote of a guard that sends no heartbeats; other votes count until their lease ends. At least three `vote_every_ms`, or one
-    /// lost write silences a healthy observer.
+    /// vote of a guard that sends no heartbeats; other votes count until their lease ends. At least
+    /// three `vote_every_ms`, or one lost write silences a healthy observer.
     pub vote_max_age_ms: u64,
     /// While the primary answers: the time between two probes of a replica, and between two reads
     /// of the cluster by a guard that does not lead. A missed probe or a change in etcd ends that

@@ -18,8 +18,8 @@ pub struct Options {
     /// `election_timeout_ms`, because heartbeats are most of what an idle cluster does. All voters
     /// use the same value. Effect of a change: restart.
     pub heartbeat_interval_ms: Option<u32>,
-    /// Time without a heartbeat until an election, in milliseconds. Default 1000 for `etcd`, where a
-    /// longer one delays the database's failover, and 2500 for `kubernetes-etcd`. At least five
+    /// Time without a heartbeat until an election, in milliseconds. Default 1000 for `etcd`, where
+    /// a longer one delays the database's failover, and 2500 for `kubernetes-etcd`. At least five
     /// heartbeats, at most 50000. Effect of a change: restart.
     pub election_timeout_ms: Option<u32>,
     /// Maximum size of the store, in MiB. Default 2048, as in etcd; at most 8192.

@@ -36,7 +36,8 @@ pub(super) struct Patience {
 impl Patience {
     /// The master notices a power loss after 9 to 12 s.
     pub(super) const USUAL: Self = Self { connect_s: CONNECT_SECONDS, keepalives: 3 };
-    /// For a person who needs a shell on an overloaded machine. sshd allows two minutes for a login.
+    /// For a person who needs a shell on an overloaded machine. sshd allows two minutes for a
+    /// login.
     const LONG: Self = Self { connect_s: 60, keepalives: 40 };
 }
 
