@@ -65,9 +65,6 @@ use crate::{Global, paths};
 const SSH_PORT: u16 = 22;
 /// Maximum number of nodes to query in parallel.
 const NODES_AT_ONCE: usize = 64;
-/// Maximum number of nodes to query in parallel in the lab, whose servers share this machine's
-/// CPUs. If all were queried at once, their health checks would time out.
-const LAB_NODES_AT_ONCE: usize = 3;
 
 /// The purpose of a session.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -414,7 +411,8 @@ impl Session {
 
     /// Returns how many nodes to query in parallel.
     pub fn nodes_at_once(&self) -> usize {
-        if self.lab.is_some() { LAB_NODES_AT_ONCE } else { NODES_AT_ONCE }
+        // The lab's servers share this machine's CPUs, and health checks time out in a crowd.
+        if self.lab.is_some() { cpus() + 1 } else { NODES_AT_ONCE }
     }
 
     /// Plans what `up` has to do.
@@ -490,8 +488,7 @@ impl Session {
         if self.is_lab() {
             // The lab's servers share this machine's CPUs, so components start in waves. A wave has
             // room for every node, because the members of a new cluster wait for each other.
-            let cpus = std::thread::available_parallelism().map_or(1, usize::from);
-            limits.node_steps = self.spec.fleet.nodes.len() + cpus;
+            limits.node_steps = self.spec.fleet.nodes.len() + cpus();
         }
 
         let report = tokio::select! {
@@ -591,4 +588,8 @@ fn cloud_error(spec: &Spec, error: &CloudError) -> CommandError {
         other => cloud_hint(other),
     };
     CommandError::from_error(exit, error).hint(hint)
+}
+
+fn cpus() -> usize {
+    std::thread::available_parallelism().map_or(1, usize::from)
 }
