@@ -8,7 +8,26 @@ on:
 permissions:
   contents: read
 jobs:
+  # What `cargo xtask release` demands. The lab needs the container of test.yml.
+  gate:
+    runs-on: ubuntu-24.04
+    container:
+      image: python:3.15-slim-trixie
+      options: --privileged --cgroupns=host --volume /dev:/dev --volume /var/cache --volume /var/lib/containers --volume /var/tmp
+    steps:
+      - run: apt-get update && apt-get install --yes --no-install-recommends ca-certificates git
+      - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          persist-credentials: false
+          fetch-depth: 0
+      - run: git config --global --add safe.directory "$PWD" && .ci/run && ./test --promises && ./test upgrade
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: passed
+          path: target/test/passed
+
   linux:
+    needs: gate
     # Its glibc is older than that of Debian 12.
     runs-on: ubuntu-22.04
     steps:
@@ -17,11 +36,15 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@40f1582b2485089dde7abd97c1529aa768e1baff # v5.6.0
         with:
-          go-version: "1.26"
+          go-version: "1.27"
           check-latest: true
           cache: false
       - name: Compare the tag with the version
         run: grep -qxF "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
+      - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
+        with:
+          name: passed
+          path: target/test/passed
       - name: Build
         run: rustup toolchain install && cargo xtask release
       - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2

@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        # All scenarios take longer than one job may, so three jobs share them.
+        # All scenarios, with those that install a machine, take longer than one job may, so three jobs share them.
         share: ${{ fromJSON((github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '[0, 1, 2]' || '[0]') }}
     # The lab is tested only on Debian. Its servers need namespaces, loop devices, and a disk that is no overlay.
     container:
@@ -43,7 +43,9 @@ jobs:
         if: failure()
         with:
           name: logs-${{ matrix.share }}
-          path: target/test/*.log
+          path: |
+            target/test/*.log
+            target/test/junit.xml
 
   # These need the internet, and can fail without a change, so they are not part of ./test.
   advisories:

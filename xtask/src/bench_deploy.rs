@@ -13,7 +13,7 @@ use ennead_model::sha256_hex;
 use crate::machine::machine;
 use crate::output;
 
-const PREVIOUS: &str = include_str!("../../crates/ennead/tests/scenarios/previous-release");
+const PREVIOUS: &str = include_str!("../../crates/tests/scenarios/previous-release");
 const CURRENT: &str = "target/debug/ennead";
 const DIR: &str = "target/bench-deploy";
 const LAB: &str = "bench-deploy";

@@ -29,6 +29,6 @@ pub(crate) fn run() -> anyhow::Result<()> {
     crate::run(install.args(["ci", "--silent"]).current_dir(CLIENT)).context("install Node.js")?;
 
     println!("The server, PostgreSQL and all clients share {}.\n", machine()?);
-    let mut bench = Command::new("crates/ennead/tests/lab/in-image.sh");
+    let mut bench = Command::new("crates/tests/lab/in-image.sh");
     crate::run(bench.arg(image.trim()).arg(ennead).arg("realtime.py bench.mjs").args(FILES))
 }

@@ -46,7 +46,7 @@ enum Task {
     Bench(bench::Bench),
     /// Build the Debian packages and the archive, with checksums and a software bill of materials
     Release {
-        /// Build them for yourself, although the scenario `upgrade` has not passed on this code
+        /// Build them for yourself, without the tests that a release must pass
         #[arg(long)]
         untested: bool,
     },
@@ -85,22 +85,24 @@ fn docs() -> anyhow::Result<()> {
     run(cargo.env("ENNEAD_WRITE_DOCS", "1"))
 }
 
-/// Returns `cargo` without the environment variables that describe this package. Build scripts of
-/// dependencies would see them as a change, and most of the workspace would be compiled again.
 fn cargo() -> Command {
     // `./test` keeps sudo open, and build scripts must not use it.
-    let mut cargo = Command::new("setpriv");
+    let mut cargo = without_package_variables("setpriv");
     cargo.args(["--no-new-privs", "cargo"]);
-    let names = std::env::vars_os().map(|(name, _)| name);
-    let of_package = |name: &std::ffi::OsString| {
-        let name = name.to_string_lossy();
-        name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")
-    };
-
-    for name in names.filter(of_package) {
-        cargo.env_remove(name);
-    }
     cargo
+}
+
+/// Returns a program without the environment variables that describe this package. Build scripts of
+/// dependencies would see them as a change, and most of the workspace would be compiled again.
+fn without_package_variables(program: &str) -> Command {
+    let mut command = Command::new(program);
+    for (name, _) in std::env::vars_os() {
+        let text = name.to_string_lossy();
+        if text.starts_with("CARGO_PKG_") || text.starts_with("CARGO_MANIFEST_") {
+            command.env_remove(&name);
+        }
+    }
+    command
 }
 
 /// Returns a `git` that lists and searches the project's files, also in a copy without `.git`.

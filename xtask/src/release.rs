@@ -28,7 +28,7 @@ const DEPENDS: &str = "curl, openssh-client, procps";
 /// Builds everything and writes the packages, their checksums and a software bill of materials.
 pub(crate) fn run_release(is_untested: bool) -> anyhow::Result<()> {
     if !is_untested {
-        crate::test::require_passes_for_release()?;
+        crate::test::gate::require_passes()?;
     }
 
     let month =

@@ -94,7 +94,7 @@ fn forbidden_words_stay_out() {
         concat!("/wor", "k/"),
         concat!("todo", "!("),
         concat!("FIX", "ME"),
-        concat!("#[ign", "ore"),
+        concat!("#[ign", "ore]"),
     ];
     for (path, text) in sources() {
         for word in words {

@@ -16,7 +16,7 @@ use self::platform::{
 use crate::machine::machine;
 
 /// The script that adds tables of 256 MB.
-const LOAD: &str = include_str!("../../../crates/ennead/tests/scenarios/size.sh");
+const LOAD: &str = include_str!("../../../crates/tests/scenarios/size.sh");
 const TABLES_PER_GB: u32 = 4;
 /// Disk for each GB of the database: two instances, their data before a restore, backups and WAL.
 const DISK_PER_GB: u32 = 6;

@@ -1,5 +1,4 @@
-//! Runs a command of `./test` with a time limit, keeps its output in a file, and shows its
-//! progress.
+//! Runs a command of `./test`, keeps its output in a file, and shows its progress.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -7,13 +6,13 @@ use std::process::{Command, ExitStatus, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::time::{Duration, Instant};
 
-use super::tally::{Format, Tally};
+use super::tally::{Format, Tally, Verdict};
 
 /// How often the progress of a running suite is printed.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(25);
 
-/// The exit status of `timeout` after the limit.
-const TIMED_OUT: i32 = 124;
+/// A suite that prints nothing for this long hangs. One that is only slow has no limit.
+const SILENCE_MAX: Duration = Duration::from_hours(1);
 
 /// The number of output lines to show after each panic, or from the end if there was none.
 const EXCERPT_LINES: usize = 25;
@@ -38,26 +37,45 @@ pub(super) enum Rights {
 /// A shell command that runs tests.
 pub(super) struct Suite {
     pub(super) name: String,
-    pub(super) format: Format,
-    pub(super) rights: Rights,
-    pub(super) command: String,
-    /// Further arguments of the command, which the shell does not interpret.
-    pub(super) arguments: Vec<String>,
-    pub(super) limit: Duration,
-    pub(super) log: PathBuf,
+    format: Format,
+    rights: Rights,
+    command: String,
+    pub(super) variables: Vec<(&'static str, String)>,
+    /// Whether it may run beside others.
+    pub(super) is_part: bool,
+    pub(super) needs_the_lab: bool,
+    /// Whether it is a scenario that can list its checks.
+    pub(super) has_checks: bool,
+    silence_max: Duration,
+    log: PathBuf,
 }
 
 impl Suite {
-    pub(super) fn new(
-        name: &str,
-        format: Format,
-        rights: Rights,
-        command: &str,
-        minutes: u64,
-    ) -> Self {
-        let (limit, log) = (Duration::from_mins(minutes), format!("target/test/{name}.log").into());
-        let (name, command) = (name.to_owned(), command.to_owned());
-        Self { name, format, rights, command, arguments: Vec::new(), limit, log }
+    pub(super) fn new(name: &str, format: Format, rights: Rights, command: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            format,
+            rights,
+            command: command.to_owned(),
+            variables: Vec::new(),
+            is_part: false,
+            needs_the_lab: true,
+            has_checks: false,
+            silence_max: SILENCE_MAX,
+            log: format!("target/test/{name}.log").into(),
+        }
+    }
+
+    /// Prints its name, and those of its checks.
+    pub(super) fn list(&self) -> anyhow::Result<()> {
+        println!("{}", self.name);
+        if self.has_checks {
+            let mut shell = crate::without_package_variables("sh");
+            shell.args(["-c", &self.command]).envs(self.variables.clone()).env("ENNEAD_LIST", "");
+            let listed = crate::output(&mut shell)?;
+            listed.lines().filter(|it| it.starts_with("- ")).for_each(|it| println!("{it}"));
+        }
+        Ok(())
     }
 
     /// Runs the command to its end, and counts its results.
@@ -68,24 +86,25 @@ impl Suite {
         let ended = self.execute(begun);
         let output = self.output();
         let tally = match ended {
-            Ok(status) if status.code() == Some(TIMED_OUT) => {
-                let cause = format!("timed out after {} s", self.limit.as_secs());
+            Ok(Some(status)) => Tally::of(name, self.format, &output, status.success()),
+            Ok(None) => {
+                let cause = format!("it printed nothing for {} s", self.silence_max.as_secs());
                 Tally::of_aborted(name, self.format, &output, &cause)
             }
-            Ok(status) => Tally::of(name, self.format, &output, status.success()),
             Err(error) => {
                 Tally::of_aborted(name, self.format, "", &format!("did not start: {error}"))
             }
         };
 
-        if !tally.failed.is_empty() {
+        if tally.verdict() == Verdict::Failed {
             println!("{}", excerpt(&output));
         }
         println!("{name}: {} ({})", tally.counts(), elapsed(begun));
         tally
     }
 
-    fn execute(&self, begun: Instant) -> std::io::Result<ExitStatus> {
+    /// Returns no status if the command hung.
+    fn execute(&self, begun: Instant) -> std::io::Result<Option<ExitStatus>> {
         std::fs::create_dir_all(self.log.parent().unwrap_or(&self.log))?;
         let log = File::create(&self.log)?;
 
@@ -102,37 +121,36 @@ impl Suite {
             }
             Rights::Sudo => {}
         }
-        command.args(["--pdeathsig", "TERM", "timeout", "--kill-after=30"]);
-        command.arg(self.limit.as_secs().to_string());
-        command
-            .args(["sh", "-c", &format!(r#"{} "$@""#, self.command), "sh"])
-            .args(&self.arguments);
+        command.args(["--pdeathsig", "TERM", "timeout", "--kill-after=30", "0"]);
+        command.args(["sh", "-c", &self.command]).envs(self.variables.clone());
         let mut child =
             command.stdin(Stdio::null()).stdout(log.try_clone()?).stderr(log).spawn()?;
 
-        let (sender, ended) = channel();
+        let (process, (sender, ended)) = (child.id(), channel());
         std::thread::spawn(move || sender.send(child.wait()));
 
+        let mut has_hung = false;
         loop {
-            match ended.recv_timeout(PROGRESS_INTERVAL) {
-                Ok(status) => return status,
+            match ended.recv_timeout(PROGRESS_INTERVAL.min(self.silence_max)) {
+                Ok(status) => return status.map(|status| (!has_hung).then_some(status)),
                 Err(RecvTimeoutError::Disconnected) => return Err(std::io::ErrorKind::Other.into()),
-                Err(RecvTimeoutError::Timeout) => {
-                    let output = self.output();
-                    let last = output.lines().rfind(|line| !line.trim().is_empty());
-                    println!(
-                        "  {} {}: {:.100}",
-                        elapsed(begun),
-                        self.name,
-                        last.unwrap_or("").trim()
-                    );
-                }
+                Err(RecvTimeoutError::Timeout) => {}
+            }
+
+            let output = self.output();
+            let last = output.lines().rfind(|line| !line.trim().is_empty()).unwrap_or("");
+            println!("  {} {}: {:.100}", elapsed(begun), self.name, last.trim());
+
+            let silence = self.log.metadata()?.modified()?.elapsed().unwrap_or(Duration::ZERO);
+            if silence >= self.silence_max && !has_hung {
+                has_hung = true;
+                Command::new("sh").args(["-c", &format!("kill {process}")]).status()?;
             }
         }
     }
 
     /// Returns what the command has printed so far.
-    pub(super) fn output(&self) -> String {
+    fn output(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(&self.log).unwrap_or_default()).into_owned()
     }
 }
@@ -154,4 +172,22 @@ fn excerpt(output: &str) -> String {
 
     let parts = starts.iter().flat_map(|&at| lines.iter().skip(at).take(EXCERPT_LINES));
     parts.map(|line| format!("  | {line:.300}")).collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_suite_that_hangs_fails_and_a_slow_one_does_not() {
+        let directory = tempfile::tempdir().unwrap();
+        let verdict = |command| {
+            let suite = Suite::new("s", Format::Status, Rights::Account, command);
+            let (silence_max, log) = (Duration::from_secs(3), directory.path().join("s.log"));
+            Suite { silence_max, log, ..suite }.run().verdict()
+        };
+
+        assert_eq!(verdict("for _ in $(seq 70); do echo .; sleep 0.1; done"), Verdict::Passed);
+        assert_eq!(verdict("echo 'NOT RUN: x'; sleep 600"), Verdict::Failed);
+    }
 }

@@ -17,33 +17,25 @@ pub(super) enum Format {
     Libtest,
 }
 
-/// Results. Each text names the suite and the test.
-#[derive(Default)]
-pub(super) struct Tally {
-    pub(super) passed: usize,
-    pub(super) failed: Vec<String>,
-    /// With their reasons.
-    pub(super) skipped: Vec<String>,
-}
-
-/// The result of a check.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Verdict {
     Passed,
-    Failed,
     Skipped,
+    Failed,
 }
 
-impl Verdict {
-    pub(super) const ALL: [Self; 3] = [Self::Passed, Self::Failed, Self::Skipped];
+/// The result of a test, or of a scenario's check.
+pub(super) struct Case {
+    pub(super) suite: String,
+    /// With the reason, if it was skipped.
+    pub(super) name: String,
+    pub(super) verdict: Verdict,
+    pub(super) seconds: Option<u64>,
+}
 
-    pub(super) fn word(self) -> &'static str {
-        match self {
-            Self::Passed => "passed",
-            Self::Failed => "failed",
-            Self::Skipped => "skipped",
-        }
-    }
+#[derive(Default)]
+pub(super) struct Tally {
+    pub(super) cases: Vec<Case>,
 }
 
 impl Tally {
@@ -51,17 +43,17 @@ impl Tally {
     /// nothing, or if its results do not explain its exit status.
     pub(super) fn of(suite: &str, format: Format, output: &str, succeeded: bool) -> Self {
         let mut tally = Self::read(suite, format, output);
-        let is_empty = tally.passed + tally.failed.len() + tally.skipped.len() == 0;
+        let is_empty = tally.cases.is_empty();
         // For `cargo test`, skipped tests are failures.
-        let is_explained =
-            !tally.failed.is_empty() || (format == Format::Libtest && !tally.skipped.is_empty());
+        let is_explained = tally.verdict() == Verdict::Failed
+            || (format == Format::Libtest && tally.verdict() == Verdict::Skipped);
 
         match (succeeded, reason_not_to_run(output)) {
-            (true, _) if format == Format::Status => tally.passed = 1,
-            (true, _) if is_empty => tally.failed.push(format!("{suite}: it reported no result")),
-            (false, Some(reason)) if is_empty => tally.skipped.push(format!("{suite}: {reason}")),
+            (true, _) if format == Format::Status => tally.push(suite, suite, Verdict::Passed),
+            (true, _) if is_empty => tally.push(suite, "it reported no result", Verdict::Failed),
+            (false, Some(reason)) if is_empty => tally.push(suite, reason, Verdict::Skipped),
             (false, _) if !is_explained => {
-                tally.failed.push(format!("{suite}: it ended with an error"));
+                tally.push(suite, "it ended with an error", Verdict::Failed);
             }
             _ => {}
         }
@@ -71,8 +63,15 @@ impl Tally {
     /// Counts the results of a command that did not finish, which is a failure.
     pub(super) fn of_aborted(suite: &str, format: Format, output: &str, cause: &str) -> Self {
         let mut tally = Self::read(suite, format, output);
-        tally.failed.push(format!("{suite}: {cause}"));
+        tally.push(suite, cause, Verdict::Failed);
         tally
+    }
+
+    fn push(&mut self, suite: &str, name: &str, verdict: Verdict) {
+        let timed = name.strip_suffix(" s)").and_then(|it| it.rsplit_once(" ("));
+        let seconds = timed.and_then(|(_, seconds)| seconds.parse().ok());
+        let name = timed.map_or(name, |(name, _)| name).to_owned();
+        self.cases.push(Case { suite: suite.to_owned(), name, verdict, seconds });
     }
 
     fn read(suite: &str, format: Format, output: &str) -> Self {
@@ -88,12 +87,11 @@ impl Tally {
     fn read_tap(&mut self, suite: &str, output: &str) {
         for line in output.lines() {
             if let Some(name) = line.strip_prefix("not ok - ") {
-                self.failed.push(format!("{suite}: {name}"));
+                self.push(suite, name, Verdict::Failed);
             } else if let Some(name) = line.strip_prefix("ok - ") {
-                match name.split_once(" # SKIP ") {
-                    Some((name, reason)) => self.skipped.push(format!("{suite}: {name}: {reason}")),
-                    None => self.passed += 1,
-                }
+                let verdict =
+                    if name.contains(" # SKIP ") { Verdict::Skipped } else { Verdict::Passed };
+                self.push(suite, &name.replace(" # SKIP ", ": "), verdict);
             }
         }
     }
@@ -104,69 +102,88 @@ impl Tally {
             let words: Vec<&str> = result.lines().next().unwrap_or("").split(' ').collect();
             let count = |what: &str| words.windows(2).find(|it| it[1] == what)?[0].parse().ok();
             let (Some(passed), Some(failed)) = (count("passed;"), count("failed;")) else {
-                self.failed.push(format!("{suite}: a test program died before its result"));
+                self.push(suite, "a test program died before its result", Verdict::Failed);
                 continue;
             };
 
-            self.passed += passed;
+            // The summary decides, because programs that a test starts can garble its line.
+            let mut names =
+                details.lines().filter_map(|it| it.strip_prefix("test ")?.strip_suffix(" ... ok"));
+            for _ in 0..passed {
+                self.push(suite, names.next().unwrap_or("unknown"), Verdict::Passed);
+            }
+
             let mut reports = details.split("\n---- ").skip(1);
             for _ in 0..failed {
                 let report = reports.next().unwrap_or("unknown");
                 let name =
                     report.split(" ----").next().unwrap_or(report).trim_end_matches(" stdout");
                 match reason_not_to_run(report) {
-                    Some(reason) => self.skipped.push(format!("{suite}: {name}: {reason}")),
-                    None => self.failed.push(format!("{suite}: {name}")),
+                    Some(why) => self.push(suite, &format!("{name}: {why}"), Verdict::Skipped),
+                    None => self.push(suite, name, Verdict::Failed),
                 }
             }
         }
     }
 
-    pub(super) fn is_pass(&self) -> bool {
-        self.verdict() == Verdict::Passed
+    /// Returns the worst of all results.
+    pub(super) fn verdict(&self) -> Verdict {
+        self.cases.iter().map(|case| case.verdict).max().unwrap_or(Verdict::Passed)
     }
 
-    pub(super) fn verdict(&self) -> Verdict {
-        if !self.failed.is_empty() {
-            Verdict::Failed
-        } else if !self.skipped.is_empty() {
-            Verdict::Skipped
-        } else {
-            Verdict::Passed
-        }
+    pub(super) fn count(&self, verdict: Verdict) -> usize {
+        self.cases.iter().filter(|case| case.verdict == verdict).count()
     }
 
     pub(super) fn add(&mut self, other: Self) {
-        self.passed += other.passed;
-        self.failed.extend(other.failed);
-        self.skipped.extend(other.skipped);
+        self.cases.extend(other.cases);
     }
 
     /// Returns the numbers for a line of progress, which must not look like the closing line.
     pub(super) fn counts(&self) -> String {
-        let all = self.passed + self.failed.len() + self.skipped.len();
-        let word = if self.failed.is_empty() { "done" } else { "FAILED" };
-        format!("{word}, {} of {all} passed", self.passed)
+        let word = if self.verdict() == Verdict::Failed { "FAILED" } else { "done" };
+        format!("{word}, {} of {} passed", self.count(Verdict::Passed), self.cases.len())
     }
 }
 
-pub(super) fn reason_not_to_run(output: &str) -> Option<&str> {
+fn reason_not_to_run(output: &str) -> Option<&str> {
     output.lines().find_map(|line| line.strip_prefix(NOT_RUN))
 }
 
 impl fmt::Display for Tally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { passed, failed, skipped } = self;
-        for (word, tests) in [("skipped", skipped), ("FAILED", failed)] {
-            tests.iter().try_for_each(|test| writeln!(f, "{word}: {test}"))?;
+        for (word, verdict) in [("skipped", Verdict::Skipped), ("FAILED", Verdict::Failed)] {
+            for case in self.cases.iter().filter(|case| case.verdict == verdict) {
+                writeln!(f, "{word}: {}: {}", case.suite, case.name)?;
+            }
         }
-        write!(f, "{passed} passed, {} failed, {} skipped", failed.len(), skipped.len())
+        let [passed, failed, skipped] =
+            [Verdict::Passed, Verdict::Failed, Verdict::Skipped].map(|it| self.count(it));
+        write!(f, "{passed} passed, {failed} failed, {skipped} skipped")
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_a_scenario_that_ran_to_its_end_passes() {
+        for (output, succeeded, expected) in [
+            ("ok - a (1 s)", true, Verdict::Passed),
+            ("ok - a (1 s)", false, Verdict::Failed),
+            ("ok - a (1 s)\nnot ok - b (1 s)", false, Verdict::Failed),
+            ("ok - a (1 s)\nok - b # SKIP no root", true, Verdict::Skipped),
+            ("NOT RUN: no root", false, Verdict::Skipped),
+            ("running 0 tests", true, Verdict::Failed),
+        ] {
+            assert_eq!(
+                Tally::of("s", Format::Tap, output, succeeded).verdict(),
+                expected,
+                "{output}"
+            );
+        }
+    }
 
     #[test]
     fn a_skipped_test_hides_neither_a_failure_nor_a_program_that_died() {

@@ -1,7 +1,7 @@
 //! Requests that need PostgreSQL's superuser. `ennead node database` executes them on a node.
 //!
 //! In an application's database, these sessions read only catalogs and the superuser's own tables:
-//! reading any other could run its owner's functions. `ennead/tests/lab/traps.py` sends each
+//! reading any other could run its owner's functions. `tests/lab/traps.py` sends each
 //! request to a database that is full of such functions.
 
 mod brake;

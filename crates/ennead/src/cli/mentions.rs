@@ -17,9 +17,8 @@ const FOREIGN: [&str; 4] = [".git", "target", "node_modules", "third-party"];
 
 /// Files that may use former names. The templates have them in comments, and any change to those
 /// would be rolled out to every running platform.
-const EXEMPT: [&str; 5] = [
+const EXEMPT: [&str; 4] = [
     "tests/cli/grammar.rs",
-    "scenarios/results.txt",
     "base/templates/apt.conf",
     "base/templates/policy-rc.d",
     "postgres/templates/config.yml",
@@ -218,6 +217,6 @@ fn every_mentioned_command_exists() {
 
 #[test]
 fn every_command_that_scenarios_run_exists() {
-    let count = check(&["tests/scenarios"], arrays_in);
+    let count = check(&["../tests/scenarios"], arrays_in);
     assert!(count > 300, "only {count} commands were found");
 }

@@ -6,7 +6,7 @@
     reason = "a test does to files what an attacker would"
 )]
 
-use crate::support::{Exit, Place, preset};
+use ennead_tests::{Exit, Place, preset};
 
 /// Writes a log of two runs. The second one has no end.
 fn write_log(path: &std::path::Path, platform: &str) {

@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::symlink;
 
-use crate::support::{Answer, Exit, Place, preset};
+use ennead_tests::{Answer, Exit, Place, preset};
 
 /// Returns a place with a stranger's repository in `guest`.
 fn place() -> Place {

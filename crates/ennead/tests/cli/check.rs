@@ -1,6 +1,6 @@
 //! Tests the reports of `ennead check`: survived failures and cost.
 
-use crate::support::{Answer, Exit, Place, preset};
+use ennead_tests::{Answer, Exit, Place, preset};
 
 #[test]
 fn check_shows_what_a_layout_survives() {

@@ -1,6 +1,6 @@
 //! Tests options, exit codes and messages without a lab.
 
-use crate::support::{Answer, Exit, Place, preset};
+use ennead_tests::{Answer, Exit, Place, preset};
 
 #[test]
 fn a_wrong_command_line_is_a_usage_error() {

@@ -1,6 +1,6 @@
 //! Tests guessed names, the rule for confirmation, and options that must not be ignored.
 
-use crate::support::{Answer, Exit, Place};
+use ennead_tests::{Answer, Exit, Place};
 
 /// Runs a command line without a spec, so that only a mistake in the line itself is reported.
 fn refused(line: &str) -> Answer {

@@ -1,6 +1,6 @@
 //! `ennead app import` and `ennead secret import`.
 
-use crate::support::{Exit, Place, preset};
+use ennead_tests::{Exit, Place, preset};
 
 /// Each file, what its tables must contain, and what its notes must say.
 const CASES: [(&str, &[&str], &[&str]); 6] = [

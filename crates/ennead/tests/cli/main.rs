@@ -1,8 +1,5 @@
 //! Tests the commands that need no lab.
 
-#[path = "../support/mod.rs"]
-mod support;
-
 mod audit;
 mod builds;
 mod check;

@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use crate::support::{Exit, Place, preset};
+use ennead_tests::{Exit, Place, preset};
 
 fn shop() -> Place {
     Place::new("cli", &[preset("staging"), "[apps.shop]\nsource = \".\"\n"].concat())

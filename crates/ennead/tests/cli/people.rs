@@ -1,6 +1,6 @@
 //! Tests `ennead people` without a lab: a newcomer's key, and which input `add` refuses.
 
-use crate::support::{Exit, Place, preset};
+use ennead_tests::{Exit, Place, preset};
 
 #[test]
 fn a_newcomer_gets_a_key_without_a_spec_and_keeps_it() {

@@ -8,8 +8,8 @@
 
 use std::path::Path;
 
-use crate::support::scan::Scan;
-use crate::support::{Answer, Exit, Place, preset};
+use ennead_tests::scan::Scan;
+use ennead_tests::{Answer, Exit, Place, preset};
 
 const VALUE: &str = "Abcdefgh-ijklmnop_1234";
 
@@ -62,7 +62,9 @@ fn secrets_are_listed_set_and_rotated_and_their_values_never_shown() {
 
 #[test]
 fn after_a_leak_the_plan_names_what_stays_and_nothing_changes_unasked() {
-    let place = Place::new("trust", include_str!("../scenarios/people.toml"));
+    let app = "[apps.shop]\nimage = \"docker.io/library/nginx:1\"\nsecrets = [\"TOKEN\"]\n\
+        volumes = { files = \"/data\" }\n";
+    let place = Place::new("trust", &format!("{}\n{app}", preset("compact")));
     place.run("secret list").succeeds();
     let vault = || std::fs::read(place.path().join("ennead.secrets.age")).unwrap();
     let before = vault();

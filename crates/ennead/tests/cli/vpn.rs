@@ -1,6 +1,6 @@
 //! Tests `ennead vpn` without a lab: which input it refuses, and its list of people.
 
-use crate::support::{Exit, Place, preset};
+use ennead_tests::{Exit, Place, preset};
 
 /// Returns the name in the preset's first table of this kind, for example the first node or site.
 fn first(table: &str) -> String {

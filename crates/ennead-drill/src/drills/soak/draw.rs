@@ -111,7 +111,7 @@ mod tests {
         let drawn = |seed| steps(seed, &layout, &kinds, spared).take(200).collect::<Vec<_>>();
 
         assert!(drawn(1) == drawn(1) && drawn(1) != drawn(2));
-        // The scenario `drills` has time for two steps, and relies on these.
+        // The scenario `far` has time for two steps, and relies on these.
         let first = steps(6253, &layout, &KINDS, spared).take(2).map(|step| step.kind);
         assert!(first.eq([Kind::Gray(Gray::FrozenHaproxy), Kind::CutInBackup]));
         for away in drawn(1).iter().filter_map(|step| step.away) {
