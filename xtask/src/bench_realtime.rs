@@ -7,11 +7,12 @@ use anyhow::Context as _;
 use crate::machine::machine;
 
 const CLIENT: &str = "target/supabase-js";
-const FILES: [&str; 6] = [
+const FILES: [&str; 7] = [
     CLIENT,
     "crates/ennead-platform/src/supabase/net.sql",
     "crates/ennead-platform/src/supabase/realtime.sql",
     "crates/ennead-platform/src/supabase/vault.sql",
+    "crates/ennead-platform/src/supabase/project/reopen.sql",
     "crates/ennead-components/src/postgres/templates/extension.control",
     "crates/ennead-components/src/postgres/templates/extension.sql",
 ];

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::Context as _;
-use ennead_components::artifact::{PACKAGE_DIR, PACKAGED};
+use ennead_components::artifact::{KUBE, LOGS, PACKAGE_DIR};
 use ennead_terminal::pages::SITE;
 
 use crate::release_parts::{components, control, parts_list};
@@ -131,7 +131,7 @@ fn stage_artifacts(binary: &Path, root: &Path) -> anyhow::Result<Vec<PathBuf>> {
     run(Command::new(binary).arg("artifacts").arg(&target))?;
 
     let mut binaries = Vec::new();
-    for artifact in PACKAGED {
+    for artifact in [KUBE, LOGS] {
         for file in fs::read_dir(target.join(artifact.id))? {
             binaries.push(file?.path());
         }

@@ -58,12 +58,22 @@ pub const LOGS: Artifact = Artifact {
     ],
 };
 
+/// Patroni's source, with programs that start it.
+pub const PATRONI: Artifact = Artifact {
+    id: "patroni-5.0.0-1",
+    needs: "the Python Package Index, once, for 1 MB",
+    sources: &[
+        ("make", include_str!("../../../third-party/patroni/make")),
+        ("launch.py", include_str!("../../../third-party/patroni/launch.py")),
+    ],
+};
+
 /// Where the Debian package `ennead-artifacts` installs artifacts on the operator's machine.
 pub const PACKAGE_DIR: &str = "/usr/lib/ennead/artifacts";
 
 /// The artifacts in the Debian package `ennead-artifacts`. Without that package, ennead builds them
 /// on the operator's machine. K3s is never packaged: ennead downloads it to that machine.
-pub const PACKAGED: [Artifact; 2] = [KUBE, LOGS];
+pub const PACKAGED: [Artifact; 3] = [KUBE, LOGS, PATRONI];
 
 impl Artifact {
     /// Returns the artifact's directory on a node.
@@ -78,7 +88,7 @@ impl Artifact {
 
 /// Finds an artifact by its ID.
 pub fn find(id: &str) -> Option<Artifact> {
-    [KUBE, K3S, LOGS].into_iter().find(|artifact| artifact.id == id)
+    [KUBE, K3S, LOGS, PATRONI].into_iter().find(|artifact| artifact.id == id)
 }
 
 #[cfg(test)]
@@ -92,7 +102,7 @@ mod tests {
             |artifact: Artifact, text: &str| artifact.sources.iter().any(|it| it.1.contains(text));
 
         assert!(has(KUBE, &format!("k8s.io/kubernetes v{}\n", KUBE.version())));
-        for artifact in PACKAGED {
+        for artifact in [KUBE, LOGS] {
             let go = artifact.id.split('-').nth(2).unwrap();
             assert!(has(artifact, &format!("export GOTOOLCHAIN={go}\n")), "{}", artifact.id);
         }

@@ -29,6 +29,7 @@ pub mod listing;
 pub mod migration;
 mod node_ports;
 mod oci;
+pub mod old_passwords;
 pub mod on_node;
 pub mod one_off;
 mod origin;

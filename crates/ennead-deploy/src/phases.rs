@@ -4,8 +4,10 @@
 use std::collections::BTreeSet;
 
 use ennead_components::kubernetes::apps::Origin;
+use ennead_components::supabase::AUTH;
 use ennead_host::clock;
 use ennead_model::{App, AppName, Inventory, NodeName, RunningApp};
+use ennead_planner::check::unsafe_sign_in;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::{OperatorVault, Session, cancelled_by_ctrl_c, check_spec};
 use ennead_platform::{Global, partial_restore, supabase, volumes};
@@ -36,6 +38,7 @@ pub async fn plan<'s>(
     begun: Timestamp,
 ) -> Result<DeployPlan<'s>, CommandError> {
     let apps = choose(session.spec(), options.apps)?;
+    refuse_unsafe_sign_in(session, &apps)?;
     list_new_secrets(session.vault(), &apps, begun, options.dry_run);
     let plan = DeployPlan::new(session, apps)?;
 
@@ -44,6 +47,14 @@ pub async fn plan<'s>(
         volumes::require_mounted(session, &plan.apps).await?;
     }
     Ok(plan)
+}
+
+fn refuse_unsafe_sign_in(session: &Session, apps: &[&App]) -> Result<(), CommandError> {
+    let applies = !session.is_lab() && apps.iter().any(|app| app.name.as_str() == AUTH);
+    match unsafe_sign_in(&session.spec().fleet).into_iter().next().filter(|_| applies) {
+        Some(finding) => Err(CommandError::new(Exit::Findings, finding.message).hint(finding.hint)),
+        None => Ok(()),
+    }
 }
 
 /// Builds the plan's applications, and runs them.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use ennead_audit::{Tally, Verdict};
 use ennead_components::{postgres, valkey};
 use ennead_model::{Inventory, Node, Role, components};
+use ennead_planner::plan::MAINTENANCE;
 use ennead_platform::leaders::roles;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::{Session, cancelled_by_ctrl_c, nothing_yet};
@@ -75,13 +76,28 @@ fn cancel_on(
     Ok(token)
 }
 
-/// Fails if the platform does not allow drills.
-pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> {
-    if session.spec().drills {
-        return Ok(());
+/// Fails if the platform does not allow drills, or is missing a node on purpose.
+pub(crate) async fn require_permission(session: &Session) -> Result<(), CommandError> {
+    if !session.allows_drills() {
+        return Err(CommandError::new(Exit::DrillFailed, "the spec does not allow drills here")
+            .hint("if drills may disrupt the platform, set `drills = true` under [platform]"));
     }
-    Err(CommandError::new(Exit::DrillFailed, "the spec does not allow drills")
-        .hint("if drills may disrupt the platform, set `drills = true` under [platform]"))
+    require_all_in_use(session).await
+}
+
+/// Fails while a node is out of use: a drill's fault would be the second one.
+pub(crate) async fn require_all_in_use(session: &Session) -> Result<(), CommandError> {
+    for (node, server) in &session.observe_cloud().await?.cloud.servers {
+        let Some(operation) = server.maintenance() else { continue };
+        let hint = if operation == MAINTENANCE {
+            format!("end it with `ennead node maintenance {node} --end`")
+        } else {
+            "`ennead status` shows the command that finishes it".to_owned()
+        };
+        let message = format!("{node} is out of use for its {operation}, so no drill begins");
+        return Err(CommandError::blocked(message).hint(hint));
+    }
+    Ok(())
 }
 
 /// Guards fence and switch over only a few times in a row. Resets their count, so that a drill

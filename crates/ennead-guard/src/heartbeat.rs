@@ -13,7 +13,7 @@ mod blame;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ennead_model::NodeName;
+use ennead_model::{NodeName, SiteName};
 use serde::{Deserialize, Serialize};
 
 use blame::{Blame, Link, Report};
@@ -37,6 +37,8 @@ const NOTICE_MS: u64 = 600;
 const LOSSY: u32 = 5;
 /// How long a fault must last for a switchover or an alert, in milliseconds.
 const LASTING_MS: u64 = 10_000;
+/// How long a primary that is cut off from its site may take to hand over by itself.
+const CUT_OFF_MS: u64 = 24_000;
 
 /// What a node sends to the others.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -268,6 +270,18 @@ impl Heartbeats {
     /// minute since. They should have no role that another node can take.
     pub fn unreliable(&self) -> BTreeSet<NodeName> {
         self.blame.lasting(LASTING_MS)
+    }
+
+    /// Returns the guards that have long been to blame for bad links, and whose packets do not
+    /// reach another guard in their site. No flood of a public link can cause that.
+    pub fn cut_off(&self, now_ms: u64, sites: &BTreeMap<NodeName, SiteName>) -> BTreeSet<NodeName> {
+        let mut nodes = self.blame.unbroken(CUT_OFF_MS);
+        nodes.retain(|node| {
+            let is_near = |by| sites.get(by).is_some_and(|site| sites.get(node) == Some(site));
+            let reports = self.reports(now_ms);
+            reports.iter().any(|it| it.of == node && is_near(it.by) && it.quality() == Link::Silent)
+        });
+        nodes
     }
 
     /// Returns the links that have dropped large packets for ten seconds, but not small ones.

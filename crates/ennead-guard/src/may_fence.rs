@@ -34,7 +34,8 @@ pub struct ClusterSnapshot {
     pub recent_fences: u32,
     /// The record of an unfinished fence.
     pub intent: Option<Intent>,
-    /// Whether the primary's disk [stalls](crate::disk_stall). Then its probes count as unanswered.
+    /// Whether the primary's disk [stalls](crate::disk_stall), or it is cut off from its site and
+    /// has not handed over. Then its probes count as unanswered.
     pub is_stalled: bool,
 }
 

@@ -20,7 +20,7 @@ pub enum RefKind {
     Secret,
     /// The second value that servers accept for a password that is rotated along with the CA: first
     /// the new password, then the old one. Outside a rotation, it is the password itself:
-    /// `@{other-secret:valkey-admin}`. For a cache's password, it is the previous one.
+    /// `@{other-secret:valkey-admin}`. For a cache's password, it is all former ones.
     OtherSecret,
     /// The current and the earlier values of the backups' passphrase, one on each line:
     /// `@{generations:backup-passphrase}`.

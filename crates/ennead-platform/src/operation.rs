@@ -77,6 +77,18 @@ pub async fn execute_until(
     run.end(done).await
 }
 
+/// Executes a plan in one piece. It takes no lock.
+pub async fn execute_at_once(
+    session: &Session,
+    command: &str,
+    plan: &Plan,
+) -> Result<(), CommandError> {
+    let cancel = cancelled_by_ctrl_c()?;
+    let mut run = Run::begin(session, command, plan, &cancel).await?;
+    let walked = run.walk(plan).await;
+    run.end(walked).await
+}
+
 /// Installs the updates that nodes have found, and reboots the nodes that need it, one after
 /// another.
 pub async fn update_nodes(session: &Session, lock: ChangeLock) -> Result<Exit, CommandError> {
@@ -150,10 +162,7 @@ pub async fn continue_with(
     ui::say("Writes that only the lost servers had are permanently lost.");
     require_name(node.as_str(), confirm)?;
 
-    let cancel = cancelled_by_ctrl_c()?;
-    let mut run = Run::begin(&session, &format!("{command} {node}"), &plan, &cancel).await?;
-    let walked = run.walk(&plan).await;
-    run.end(walked).await?;
+    execute_at_once(&session, &format!("{command} {node}"), &plan).await?;
     drop(lock);
 
     for step in &plan.steps {

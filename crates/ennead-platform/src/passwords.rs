@@ -6,6 +6,7 @@ use ennead_components::postgres;
 use ennead_database::superuser::{OldPassword, Request};
 use ennead_model::{DatabaseName, NodeName, components};
 use ennead_terminal::error::CommandError;
+use ennead_terminal::ui;
 
 use crate::database::{ask, ensure, primary, query};
 use crate::session::Session;
@@ -51,6 +52,26 @@ pub async fn revoke_old(session: &Session) -> Result<(), CommandError> {
         if fails().await? && fails().await? {
             let message = format!("a session with an old password on {} does not end", node.name);
             return Err(CommandError::failed(message).hint("find it in pg_stat_activity"));
+        }
+    }
+    Ok(())
+}
+
+/// Revokes the former passwords of one database, and ends their sessions.
+pub async fn revoke_former(session: &Session, name: &DatabaseName) -> Result<(), CommandError> {
+    const END: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+        JOIN pg_roles r ON r.oid = usesysid WHERE backend_type = 'client backend' AND NOT rolcanlogin";
+
+    let (primary, password) = (primary(session).await?, session.secret(&database_secret(name))?);
+    ensure(session, &primary, name, &password, OldPassword::RevokeOthers).await?;
+
+    for node in session.spec().fleet.running(components::POSTGRES) {
+        match query(session, &node.name, END).await {
+            // A replica that is down must not keep the password alive on the others.
+            Err(error) if node.name != primary => {
+                ui::say(format!("Old sessions on {} may go on: {}", node.name, error.message));
+            }
+            ended => drop(ended?),
         }
     }
     Ok(())

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_model::{Catalogue, CloudInventory, Fleet, Inventory, Node, Plan, Severity};
-use ennead_planner::check::{check_spec, has_errors};
+use ennead_planner::check::{check_spec, has_errors, must_stop_any_command};
 use ennead_planner::cost::{Bill, Item, PriceList, bill_of, cents, items, items_in};
 use ennead_planner::plan::needs_stock;
 use ennead_spec::Places;
@@ -30,6 +30,7 @@ pub async fn approve(
     spec.cloud.endpoint = Some(session.endpoint().to_owned());
 
     let mut problems = check_spec(&spec, &Places::default());
+    problems.retain(|it| it.severity != Severity::Error || must_stop_any_command(it));
     problems.extend(tell_while("asking the cloud", session.check_purchase(cloud)).await?);
     findings::say(&problems, Severity::Warning);
     if has_errors(&problems) {

@@ -6,7 +6,7 @@ use ennead_components::backup::restore::cluster::{Restore, goal, in_use, report}
 use ennead_components::backup::wal::archive::Target;
 use ennead_components::kubernetes::apps::database_secret;
 use ennead_database::superuser::{OldPassword, Request};
-use ennead_model::{Plan, Step};
+use ennead_model::{Plan, Step, components};
 use ennead_planner::plan::{PlanInput, restore_plan, restores, until_it_leads};
 use ennead_terminal::error::{CommandError, OrExit};
 use ennead_terminal::exit_code::Exit;
@@ -92,7 +92,14 @@ pub async fn execute(
             say_with_time(&format!("the newest change in the restored database is from {newest}"));
             old = report.old;
         }
-        run.walk(&rest).await
+        if session.spec().fleet.running(components::POSTGRES).count() > 1 {
+            say_with_time(
+                "writes wait for the first replica; `ennead database write-alone` lets them go on",
+            );
+        }
+        run.walk(&rest).await?;
+        // Only now, because its commits wait for a replica too.
+        tell_while("renewing Supabase's schemas", supabase::renew_schemas(session)).await
     };
     let done = all.await;
     run.end(done).await?;
@@ -115,7 +122,10 @@ async fn set_passwords(session: &Session) -> Result<(), CommandError> {
         let password = session.secret(&database_secret(name))?;
         database::ensure(session, &primary, name, &password, OldPassword::Revoke).await?;
     }
-    supabase::ensure(session, &session.spec().fleet.apps.values().collect::<Vec<_>>()).await?;
+    if supabase::is_in_spec(session) {
+        let apps: Vec<_> = session.spec().fleet.apps.values().collect();
+        supabase::set_passwords(session, &primary, &apps).await?;
+    }
 
     let others = passwords::unknown_roles(session).await?;
     if !others.is_empty() {

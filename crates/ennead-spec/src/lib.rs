@@ -19,6 +19,7 @@ mod presets;
 mod promise;
 #[cfg(test)]
 mod reference;
+mod risk;
 mod routes;
 mod spec;
 mod supabase;
@@ -29,6 +30,7 @@ pub use operator::without_ssh_keys;
 pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with};
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};
 pub use promise::Promise;
+pub use risk::{Drills, Risk};
 pub use spec::{CloudSpec, LAB_ENDPOINT, OperatorSpec, Spec, TokenSource};
 pub use supabase::{Access, PROJECT_KEY, Project, is_fixed_supabase_image};
 pub use text::{Places, Position};

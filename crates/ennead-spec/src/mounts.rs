@@ -27,11 +27,11 @@ pub(crate) fn read_mounts(app: &Section<'_, '_>) -> BTreeMap<VolumeName, Mount> 
 
     for (name, entry) in section.texts_or_sections() {
         let (path, size_gb, sync) = match &entry {
-            Ok(path) => (Some(*path), None, false),
+            Ok(path) => (Some(*path), None, true),
             Err(table) => {
                 let path = table.required_text("path", "/data");
                 let size_gb = table.integer_in("size_gb", VOLUME_GB);
-                let sync = table.boolean("sync").unwrap_or(false);
+                let sync = table.boolean("sync").unwrap_or(true);
                 table.finish();
                 (path, size_gb, sync)
             }

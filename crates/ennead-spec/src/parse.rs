@@ -15,6 +15,7 @@ use crate::fleet::{place_components, read_nodes, read_sites, read_tiers};
 use crate::operator::read_operator;
 use crate::options::read_options;
 use crate::promise::read_promises;
+use crate::risk::{Drills, Risk, read_drills, read_risks};
 use crate::routes::read_routes;
 use crate::spec::{CloudSpec, Spec};
 use crate::supabase::{self, Access, Project, read_supabase};
@@ -95,7 +96,8 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue, access: Access) -> 
     let fleet = read_fleet(&root, &options, buckets.unwrap_or_default(), catalogue);
     root.finish();
 
-    let Platform { name: platform, drills, promises, home_site, budget_per_month } = platform?;
+    let Platform { name: platform, drills, accepted_risks, promises, home_site, budget_per_month } =
+        platform?;
     // Without valid sites, promises about them cannot be checked. The mistakes in the sites are
     // already findings.
     let promises = fleet.as_ref().map(|fleet| read_promises(&root, &promises, fleet));
@@ -109,6 +111,7 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue, access: Access) -> 
     Some(Spec {
         platform,
         drills,
+        accepted_risks,
         promises,
         budget_per_month,
         cloud,
@@ -144,7 +147,8 @@ fn read_format(root: &Section<'_, '_>) -> bool {
 /// The table of the platform itself.
 struct Platform<'t> {
     name: String,
-    drills: bool,
+    drills: Drills,
+    accepted_risks: Vec<Risk>,
     /// Each word with its place.
     promises: Vec<(String, &'t str)>,
     home_site: Option<&'t str>,
@@ -155,7 +159,8 @@ struct Platform<'t> {
 fn read_platform<'d>(root: &Section<'d, '_>) -> Option<Platform<'d>> {
     let section = root.required_section("platform")?;
     let name = section.required_text("name", "shop");
-    let drills = section.boolean("drills").unwrap_or(false);
+    let drills = read_drills(&section);
+    let accepted_risks = read_risks(&section);
     let promises = section.texts("promises");
     let home_site = section.text("home_site");
     let budget_per_month = read_budget(&section);
@@ -169,7 +174,14 @@ fn read_platform<'d>(root: &Section<'d, '_>) -> Option<Platform<'d>> {
         section.note(Finding::error("bad-name", section.place("name"), message).hint(hint));
         return None;
     }
-    Some(Platform { name: name.to_owned(), drills, promises, home_site, budget_per_month })
+    Some(Platform {
+        name: name.to_owned(),
+        drills,
+        accepted_risks,
+        promises,
+        home_site,
+        budget_per_month,
+    })
 }
 
 /// Returns the fleet if all its sites, tiers and nodes are valid.

@@ -6,6 +6,7 @@ use ennead_model::Fleet;
 use rust_decimal::Decimal;
 
 use crate::promise::Promise;
+use crate::risk::{Drills, Risk};
 
 /// The endpoint that means the lab.
 pub const LAB_ENDPOINT: &str = "lab";
@@ -15,8 +16,10 @@ pub const LAB_ENDPOINT: &str = "lab";
 pub struct Spec {
     /// The platform's name; part of names and labels in the cloud.
     pub platform: String,
-    /// Whether drills may break this platform.
-    pub drills: bool,
+    /// Where drills may break this platform.
+    pub drills: Drills,
+    /// What the operator has chosen to risk outside the lab.
+    pub accepted_risks: Vec<Risk>,
     /// What the layout has to survive. `check` reports a broken promise as an error.
     pub promises: Vec<Promise>,
     /// Monthly budget without VAT, above 0, in the price list's currency with whole cents. `check`

@@ -34,10 +34,15 @@ impl Authority {
         };
 
         authority.certificate = authority.sign_itself(platform, None)?;
+        authority.sign_for_etcd(platform)?;
+        Ok(authority)
+    }
+
+    pub(super) fn sign_for_etcd(&mut self, platform: &str) -> Result<(), VaultError> {
         let excluded_subtrees = vec![GeneralSubtree::DnsName(NOT_OF_ETCD.to_owned())];
         let constraints = NameConstraints { permitted_subtrees: Vec::new(), excluded_subtrees };
-        authority.for_etcd = authority.sign_itself(platform, Some(constraints))?;
-        Ok(authority)
+        self.for_etcd = self.sign_itself(platform, Some(constraints))?;
+        Ok(())
     }
 
     fn sign_itself(

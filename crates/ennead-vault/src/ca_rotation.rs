@@ -179,7 +179,7 @@ impl Vault {
         }
         for (name, password) in &mut changed.secrets {
             if next == TrustPhase::Single && is_cache_secret(name, &password.kind) {
-                password.other = None;
+                password.forget_former();
             }
         }
         changed.wireguard_seeds.advance(next);

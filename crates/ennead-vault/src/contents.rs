@@ -54,12 +54,12 @@ pub(super) struct Password {
     /// When the value was created or set; absent if it comes from version 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) since: Option<Timestamp>,
-    /// The value that servers accept too, while the CA is being replaced or after a cache's
-    /// password has changed.
+    /// The value that servers accept too, while the CA is being replaced or after the password of a
+    /// database or cache has changed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) other: Option<Secret>,
-    /// Earlier values, the newest first. Only Supabase's signing key and the passphrase of backups
-    /// have any.
+    /// Earlier values, the newest first. Only those passwords, Supabase's signing key and the
+    /// passphrase of backups have any.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(super) earlier: Vec<Secret>,
     /// When the passphrase of backups was replaced, each time, the oldest first.
@@ -116,6 +116,8 @@ pub(super) struct KeyPair {
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Vault {
+    /// The format in which it was read. Whatever is written has the fields of the current one.
+    #[serde(serialize_with = "at_least_current")]
     pub(super) format_version: u32,
     /// Grows by a random number whenever a value or a recipient changes, so that two copies never
     /// agree by chance.
@@ -153,6 +155,11 @@ pub struct Vault {
     /// Whether `up` has run with it outside the lab.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_in_cloud: bool,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+fn at_least_current<S: Serializer>(format: &u32, serializer: S) -> Result<S::Ok, S::Error> {
+    serializer.serialize_u32(FORMAT_VERSION.max(*format))
 }
 
 impl Vault {

@@ -87,6 +87,13 @@ impl Vault {
             self.authority = Some(Authority::make(&wanted.platform, 1, now)?);
             changed = true;
         }
+        let other = self.overlap.iter_mut().map(|overlap| &mut overlap.other);
+        for authority in self.authority.iter_mut().chain(other) {
+            if authority.for_etcd.is_empty() {
+                authority.sign_for_etcd(&wanted.platform)?;
+                changed = true;
+            }
+        }
 
         for (name, request) in &wanted.leaves {
             if !self.leaves.contains_key(name) {

@@ -25,6 +25,10 @@ impl Vault {
     pub(super) fn value(&self, kind: RefKind, name: &str) -> Option<Cow<'_, str>> {
         let value = match kind {
             RefKind::Secret => self.secrets.get(name).map(|secret| secret.value.expose()),
+            // As the rest of a line in Valkey's list of users.
+            RefKind::OtherSecret if self.former_values(name).len() > 1 => {
+                return Some(self.former_values(name).join(" >").into());
+            }
             RefKind::OtherSecret => self
                 .secrets
                 .get(name)

@@ -10,9 +10,8 @@ use std::io::{Read as _, Write as _};
 use age::x25519::Identity;
 use age::{DecryptError, Decryptor, Encryptor, Recipient};
 use secrecy::{ExposeSecret as _, SecretString};
-use serde::Deserialize;
 
-use crate::contents::{FORMAT_VERSION, Vault};
+use crate::contents::Vault;
 
 /// Why an encrypted vault could not be opened.
 #[derive(Debug, PartialEq, Eq)]
@@ -20,12 +19,6 @@ pub(super) enum OpenFailure {
     WrongIdentity,
     Damaged(String),
     Newer(u32),
-}
-
-/// What every version of the JSON contains.
-#[derive(Deserialize)]
-struct Header {
-    format_version: u32,
 }
 
 /// Returns the text of an identity file with a new identity.
@@ -80,14 +73,5 @@ pub(super) fn open(sealed: &[u8], identities: &[Identity]) -> Result<Vault, Open
     let mut json = String::new();
     reader.read_to_string(&mut json).map_err(|_| damaged("it is incomplete"))?;
     let json = SecretString::from(json);
-    let json = json.expose_secret();
-
-    let header: Header = serde_json::from_str(json).map_err(|_| damaged("it is not a vault"))?;
-    if header.format_version > FORMAT_VERSION {
-        return Err(OpenFailure::Newer(header.format_version));
-    }
-
-    // serde's message could contain a value, so only the position is reported.
-    serde_json::from_str(json)
-        .map_err(|error| OpenFailure::Damaged(format!("line {} is not a vault", error.line())))
+    crate::formats::read(json.expose_secret())
 }

@@ -12,7 +12,6 @@ use ennead_components::backup::PASSPHRASE;
 use ennead_components::supabase::{
     JWKS, JWKS_WITH_SECRET, JWT_SECRET, KEY_ROLES, OpaqueKey, PRIVATE_KEYS, SIGNING_KEY,
 };
-use ennead_components::valkey::is_cache_secret;
 use ennead_model::sha256_hex;
 use jiff::{SignedDuration, Timestamp};
 use p256::elliptic_curve::sec1::ToSec1Point as _;
@@ -20,6 +19,7 @@ use ring::hmac::{HMAC_SHA256, Key, sign};
 use serde_json::{Value, json};
 
 use crate::contents::{Password, Secret, Vault};
+use crate::is_login;
 use crate::keys::web_token;
 
 /// The end of the year 2099, for programs that refuse a token without an expiry.
@@ -43,8 +43,8 @@ impl Password {
         } else if name == PASSPHRASE {
             self.earlier.insert(0, next);
             self.changes.push(now);
-        } else if is_cache_secret(name, &self.kind) {
-            self.other = Some(next);
+        } else if is_login(name, &self.kind) {
+            self.keep_former(next);
         }
         self.since = Some(now);
     }

@@ -28,7 +28,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::apps::AppCommand;
 use crate::cli::audit::AuditCommand;
-use crate::cli::drill::DrillCommand;
+use crate::cli::drill::{DrillArgs, DrillCommand};
 use crate::cli::nodes::{NodeCommand, ReplaceArgs};
 use crate::cli::people::PeopleCommand;
 use crate::cli::vpn::VpnCommand;
@@ -162,10 +162,10 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
             Box::pin(commands::secrets::run(&global, &command, &async || up(&global).await)).await?
         }
         Command::Cert(command) => commands::secrets::certs::run(&global, &command).await?,
-        Command::Drill(DrillCommand::NewProject(args)) => {
-            Box::pin(commands::new_project::run(&global, &args)).await?
+        Command::Drill(DrillArgs { command: DrillCommand::NewProject(args), yes }) => {
+            Box::pin(commands::new_project::run(&global, &args, yes)).await?
         }
-        Command::Drill(command) => commands::drill::run(&global, &command).await?,
+        Command::Drill(args) => commands::drill::run(&global, &args.command, args.yes).await?,
         Command::Backup(command) => commands::backup::run(&global, &command).await?,
         Command::Restore(args) => commands::backup::restore::run(&global, &args).await?,
         Command::Volume(command) => Box::pin(commands::volume::run(&global, &command)).await?,

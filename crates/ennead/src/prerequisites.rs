@@ -3,19 +3,20 @@
 use ennead_deploy::buckets::{Cause, Failure, Key, Sender, backups};
 use ennead_host::LocalHost;
 use ennead_model::{Finding, Ref, RefKind, RefResolver as _, Severity};
-use ennead_planner::check::has_errors;
+use ennead_planner::check::{has_errors, unaccepted_risks};
 use ennead_platform::session::{OperatorVault, Session};
 use ennead_platform::{Global, findings};
-use ennead_spec::Spec;
+use ennead_spec::{Risk, Spec};
 use ennead_vault::Vault;
 
 use crate::cli::UpArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 
-/// Fails before the first `up` of a platform, unless its secrets are set and its buckets have
-/// passed. Later runs may be repairs, so they only warn, unless an application's key is known to
-/// open the backups. The requests come from this machine, because the nodes may not exist.
+/// Fails before the first `up` of a platform, unless its secrets are set, its buckets have passed,
+/// and it takes no risk that the spec does not accept. Later runs may be repairs, so they only
+/// warn, unless an application's key is known to open the backups. The requests come from this
+/// machine, because the nodes may not exist.
 pub(crate) async fn require(
     global: &Global,
     session: &Session,
@@ -31,8 +32,10 @@ pub(crate) async fn require(
 
     if !session.is_lab() {
         let mut found = examine(global, spec, session.vault(), sender, is_first).await;
-        // The lock is the operator's choice, and `check --live` shows it at any time.
         found.retain(|it| is_first || it.code != "bucket-lock");
+        for risk in unaccepted_risks(spec) {
+            found.push(as_error_if(is_first, risk));
+        }
         found.extend(slow_build());
         findings::say(&found, Severity::Warning);
         if has_errors(&found) {
@@ -95,18 +98,27 @@ async fn examine(
     };
 
     let key = Key { of, secret: &secret };
-    found.push(match backups::require_answer(sender, key).await {
-        Err(failure) => finding(failure, is_first),
-        Ok(()) => {
-            match backups::judge_lock(sender, key, spec.options.backup.retention_days).await {
-                Ok(lock) => lock,
-                Err(failure) => {
-                    Finding { code: "bucket-lock".to_owned(), ..finding(failure, false) }
-                }
-            }
-        }
+    if let Err(failure) = backups::require_answer(sender, key).await {
+        found.push(finding(failure, is_first));
+        return found;
+    }
+
+    let lock = backups::judge_lock(sender, key, spec.options.backup.retention_days).await;
+    let lock = lock.unwrap_or_else(|failure| Finding {
+        code: "bucket-lock".to_owned(),
+        ..finding(failure, false)
     });
+    if lock.severity == Severity::Note || spec.accepted_risks.contains(&Risk::UnlockedBucket) {
+        found.push(lock);
+    } else {
+        let refusal = Risk::UnlockedBucket.refusal(&lock.place, &lock.message, &lock.hint);
+        found.push(as_error_if(is_first, refusal));
+    }
     found
+}
+
+fn as_error_if(is_error: bool, finding: Finding) -> Finding {
+    Finding { severity: if is_error { Severity::Error } else { Severity::Warning }, ..finding }
 }
 
 fn finding(Failure { error, .. }: Failure, is_error: bool) -> Finding {

@@ -73,5 +73,17 @@ class Grants(unittest.TestCase):
         self.assertEqual(allowed(), GRANTED)
 
 
-start()
+def readable_by_anyone(owner):
+    sql("CREATE TABLE public.made ()", role=owner)
+    answer = sql("SELECT has_table_privilege('anon', 'made', 'SELECT')")
+    sql("DROP TABLE public.made", role=owner)
+    return answer == "t"
+
+
+start(is_open=False)
+assert not readable_by_anyone("as-supabase") and not readable_by_anyone("postgres"), "a new database is open"
+script("reopen")
+sql("ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO anon", role="postgres")
+deploy()
+assert readable_by_anyone("as-supabase") and not readable_by_anyone("postgres"), "a project opens only its own tables"
 unittest.main()

@@ -6,8 +6,10 @@ use std::path::Path;
 use std::process::Command;
 
 use camino::Utf8PathBuf;
+use ennead_components::artifact::PATRONI;
 use ennead_components::{components_of, postgres};
 use ennead_database::superuser::Request;
+use ennead_hcloud::lab::artifacts;
 use ennead_model::{Catalogue, NodeAction};
 use ennead_platform::supabase::migrations::{ExtensionStep, Migration, Migrations};
 
@@ -21,7 +23,8 @@ pub(super) fn image() -> Utf8PathBuf {
 }
 
 /// The files that `supabase_database.py` needs.
-const SUPABASE: [&str; 5] = [
+const SUPABASE: [&str; 6] = [
+    "../ennead-platform/src/supabase/project/reopen.sql",
     "../ennead-platform/src/supabase/net.sql",
     "../ennead-platform/src/supabase/realtime.sql",
     "../ennead-platform/src/supabase/vault.sql",
@@ -35,6 +38,7 @@ const SUPABASE: [&str; 5] = [
 pub(super) fn run_in_image(test: &str, files: &[&str]) {
     let output = Command::new("sh")
         .args(["lab/in-image.sh", image().as_str(), ennead_tests::binary(), test])
+        .arg(artifacts().join(PATRONI.id))
         .args(files)
         .current_dir(env!("CARGO_MANIFEST_DIR"))
         .output()
@@ -189,6 +193,16 @@ fn a_hung_replay_loses_no_commit_among_four_members() {
 }
 
 #[test]
+fn no_election_among_three_members_loses_a_commit() {
+    run_in_image("elections.py 3", &[]);
+}
+
+#[test]
+fn no_election_among_four_members_loses_a_commit() {
+    run_in_image("elections.py 4", &[]);
+}
+
+#[test]
 fn reads_avoid_replicas_that_are_behind() {
     run_with_files("reads.py", NODES, &[]);
 }
@@ -240,7 +254,6 @@ fn clients_get_only_what_a_closed_project_grants() {
     let files = [
         "../ennead-platform/src/supabase/project/close.sql",
         "../ennead-platform/src/supabase/project/has-tables.sql",
-        "../ennead-platform/src/supabase/project/reopen.sql",
         "../ennead-platform/src/supabase/project/wider.sql",
         sql.to_str().unwrap(),
         grants.to_str().unwrap(),

@@ -13,6 +13,8 @@ touch dev/null dev/urandom
 for device in null urandom; do mount --bind /dev/$device dev/$device; done
 # A copy, because services run it, and the original may be for its owner alone.
 install "$program" usr/local/bin/ennead
+# As on nodes. With DEBIAN_PATRONI=1, a test shows what Debian's version does.
+for path in srv/patroni-*/bin/*; do [ ! -e "$path" ] || [ -n "${DEBIAN_PATRONI-}" ] || ln -s "/$path" usr/local/bin; done
 mkdir -p host/usr host/etc host/dev host/tmp; for part in usr etc; do mount --bind -o ro /$part host/$part; done
 mount --rbind dev host/dev; mount --bind tmp host/tmp; ln -s usr/bin usr/lib usr/lib64 host
 # shellcheck disable=SC2086 # The test may have arguments.

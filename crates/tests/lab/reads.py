@@ -126,8 +126,12 @@ def setUpModule():
         wait_until(f"{name} runs", lambda: sql(address, "SELECT 1"))
 
     prepare_proxies()
-    start("haproxy", "-db", "-f", "/etc/haproxy/haproxy.cfg", "-f", "/etc/haproxy/users.cfg", user="root")
+    start_balancer()
     wait_until("the replica has passed a check", has_passed)
+
+
+def start_balancer(*options):
+    return start("haproxy", "-db", "-f", "/etc/haproxy/haproxy.cfg", "-f", "/etc/haproxy/users.cfg", *options, user="root")
 
 
 class Connecting(unittest.TestCase):
@@ -237,12 +241,17 @@ class Tests(unittest.TestCase):
             self.assertEqual(reader(), REPLICA)
 
     def test_2_a_replica_that_lacks_one_write_loses_new_sessions_and_then_open_ones(self):
+        older = self.session
+        new = start_balancer("-sf", re.search(r"^Pid: (\d+)", tell(ADMIN, "show info"), re.M)[1])
+        wait_until("the new process runs", lambda: f"Pid: {new.pid}\n" in tell(ADMIN, "show info") and has_passed())
+        self.setUp()
         signal_replay(signal.SIGSTOP)
         write()
 
         wait_until("the primary gets the reads", lambda: reader() == PRIMARY)
-        self.assertEqual(ask(self.session), REPLICA)
+        self.assertEqual([ask(self.session), ask(older)], [REPLICA, REPLICA])
         wait_until("the session is cut", lambda: not ask(self.session))
+        wait_until("so is the one from before the reload", lambda: not ask(older), seconds=20)
         signal_replay(signal.SIGCONT)
 
     def test_3_a_replica_that_is_behind_but_advances_keeps_its_sessions(self):

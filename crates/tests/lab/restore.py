@@ -67,6 +67,8 @@ def setUpModule():
     run("useradd", "--system", "--user-group", "as-shop")
     run("psql", "-Xq", "-d", "shop", "-v", "ON_ERROR_STOP=1", stdin=SHOP + pathlib.Path("/srv/traps.sql").read_text(), user="as-shop")
 
+    sql("ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT SELECT ON TABLES TO shop; ALTER DEFAULT PRIVILEGES REVOKE ALL ON FUNCTIONS FROM PUBLIC")
+
     run("pg_ctl", "-D", DATA, "stop", user="postgres")
     run("cp", "-a", DATA, COPY)
     pathlib.Path(f"{COPY}/pg_hba.conf").write_text("local all all trust\n")
@@ -131,7 +133,7 @@ class Tests(unittest.TestCase):
 
     def test_a_database_comes_back_with_its_privileges(self):
         privileges = """SELECT relname, relacl FROM pg_class WHERE relnamespace = 'public'::regnamespace ORDER BY 1;
-            SELECT defaclacl FROM pg_default_acl; SELECT lomacl, obj_description(oid, 'pg_largeobject') FROM pg_largeobject_metadata"""
+            SELECT defaclacl::text FROM pg_default_acl ORDER BY 1; SELECT lomacl, obj_description(oid, 'pg_largeobject') FROM pg_largeobject_metadata"""
 
         end = self.end(self.begin(database("beside")))
 
@@ -161,6 +163,10 @@ class Tests(unittest.TestCase):
         end = self.forge(grant, "DROP SCHEMA stats CASCADE", "granted")
         self.assertIn("not restored: a superuser's grant on stats.pg_stat_statements", str(end))
         self.assertEqual(sql("SELECT has_table_privilege('shop', 'stats.pg_stat_statements', 'TRIGGER')", "granted"), "f")
+
+        defaults = "ALTER DEFAULT PRIVILEGES IN SCHEMA public"
+        end = self.forge(f"{defaults} GRANT TRIGGER ON TABLES TO shop", f"{defaults} REVOKE TRIGGER ON TABLES FROM shop", "defaulted")
+        self.assertIn("not restored: the superuser's default privileges in public", str(end))
 
         role = "ALTER ROLE postgres IN DATABASE shop"
         end = self.forge(f"{role} SET work_mem = 777; ALTER DATABASE shop SET temp_file_limit = 777777", f"{role} RESET ALL; ALTER DATABASE shop RESET temp_file_limit")

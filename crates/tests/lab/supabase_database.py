@@ -19,7 +19,7 @@ def deploy():
     sql("\\i /srv/net.sql\n\\i /srv/realtime.sql\n\\i /srv/vault.sql")
 
 
-def start():
+def start(is_open=True):
     run("ip", "link", "set", "lo", "up", user="root")
     for name in EMPTY:
         shutil.copy("/srv/extension.control", f"/usr/share/postgresql/17/extension/{name}.control")
@@ -27,3 +27,5 @@ def start():
     run("initdb", "--no-sync", "--auth=trust", "/tmp/data", user="postgres")
     run("pg_ctl", "-D", "/tmp/data", "-l", "/tmp/log", "-o", "-k /tmp -c fsync=off -c wal_level=logical -c jit=off", "start", user="postgres")
     deploy()
+    if is_open:
+        sql("\\i /srv/reopen.sql")

@@ -85,13 +85,15 @@ impl TestLab {
         wait_until("a replica says how it logs in", || url().starts_with("postgresql://"));
         let url = url();
 
-        self.place.run("secret rotate database-page").succeeds();
+        for _ in 0..2 {
+            self.place.run("secret rotate database-page").succeeds();
+        }
         deploy("the second version", SERVE_ELSEWHERE).succeeds();
         assert_eq!(page(), "the second version");
 
-        // The previous password still works, because old replicas use it.
-        let log_in = format!("psql '{}?sslmode=require' -Atc 'select current_user'", url.trim());
-        assert_eq!(self.on_ok("crm-ctrl-ash-1", &log_in), "page\n");
+        let log_in = format!("psql '{}?sslmode=require' -c SELECT 2>&1 || true", url.trim());
+        let answer = self.on_ok("crm-ctrl-ash-1", &log_in);
+        assert!(answer.contains("FATAL"), "the former password still works: {answer}");
 
         self.place.run("app rollback page").succeeds();
         assert_eq!(page(), "the first version");

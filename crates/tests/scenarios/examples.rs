@@ -154,7 +154,10 @@ fn import_a_project(place: &Place) {
     psql("elsewhere", &format!("{tables}, (1, 4200); ALTER TABLE deals ADD note text DEFAULT 'a'"));
     psql(
         "supabase",
-        &format!("{tables}; ALTER TABLE deals ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY"),
+        &format!(
+            "{tables}; ALTER TABLE deals ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY;
+            GRANT ALL ON deals TO anon, authenticated"
+        ),
     );
 
     let mut tunnel =

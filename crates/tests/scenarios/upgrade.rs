@@ -5,7 +5,7 @@
 
 use std::os::unix::fs::PermissionsExt as _;
 
-use ennead_components::artifact::KUBE;
+use ennead_components::artifact::{KUBE, PATRONI};
 
 use super::checks::Checks;
 use super::core::{DOCKERFILE, build, visit_at};
@@ -35,12 +35,14 @@ gateways = ["core-1"]
 
 const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 
-/// Prints what an upgrade must not change on a node: when it booted, when PostgreSQL started,
-/// whether it is the master of the floating IP, and the IDs of its mounted volumes.
+/// Prints what an upgrade must not change on a node: when it booted, whether it is the master of
+/// the floating IP, and the IDs of its mounted volumes.
 const STEADY: &str = "systemctl show --property UserspaceTimestamp
-head -n 3 /var/lib/postgresql/17/ennead/postmaster.pid
 ip -brief -4 address show dev lo
 grep ' /mnt/ennead-volumes/' /proc/self/mountinfo | cut -d' ' -f1,5";
+
+/// Prints when PostgreSQL started. Only a new Patroni may restart it.
+const STARTED: &str = "head -n 3 /var/lib/postgresql/17/ennead/postmaster.pid";
 
 /// Prints the binary and the arguments of each process that runs any build of ennead.
 const PROCESSES: &str = r#"for process in /proc/[0-9]*; do
@@ -72,8 +74,17 @@ pub(super) fn checks() -> Checks {
     checks.run("no process runs the old binary", |lab| {
         expect_all_to_run_other_than(lab, lab.place.get("old-binary").trim());
     });
+    checks.run("the new Patroni runs everywhere, in strict mode", |lab| {
+        let seen = lab.on_ok(&lab.primary(), "patronictl -c /etc/patroni/config.yml show-config");
+        assert!(seen.contains("synchronous_mode_strict: true"), "{seen}");
+        let processes = on_all("pgrep -a patroni; true", |arguments| lab.place.ennead(arguments));
+        assert!(
+            processes.contains(PATRONI.id) && !processes.contains("/usr/bin/patroni"),
+            "{processes}"
+        );
+    });
     checks.run("the new Kubernetes and the public HAProxy run", expect_new_services);
-    checks.run("no node or database has restarted, and no address or volume has moved", |lab| {
+    checks.run("no node has restarted, and no address or volume has moved", |lab| {
         assert_eq!(lab.place.get("steady-after"), lab.place.get("steady-before"));
     });
     checks.run("the cache, the volume and the slot have their data", expect_data);
@@ -249,7 +260,8 @@ fn rebuild(lab: &TestLab) {
     std::fs::write(&path, binary).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
 
-    let steady = || on_all(STEADY, |arguments| lab.place.ennead(arguments));
+    let script = format!("{STARTED}\n{STEADY}");
+    let steady = || on_all(&script, |arguments| lab.place.ennead(arguments));
     let (replaced, before) = (lab.on_ok(NODES[0], "readlink /usr/local/bin/ennead"), steady());
     while_writing(lab, || {
         print!("{}", run(&lab.place, path.to_str().unwrap(), &["up"]).succeeds().err);

@@ -40,7 +40,7 @@ volumes = { notes = "/notes", spare = "/spare" }
 const WRITE_UNSYNCED: &str = "mkdir unsynced; cd unsynced; printf old > overwritten; sync -f .
 printf new > created; printf new > part; mv part renamed; printf new 1<> overwritten";
 
-/// Stops the flushes after the next one of `notes`. From then on, only `sync = true` saves a file.
+/// Stops the flushes after the next one of `notes`. From then on, only a synced write is saved.
 const LAST_FLUSH: &str = r#"now=$(date +%s%N)
 until [ "$(date +%s%N -f /run/ennead-volumes/notes.flushed)" -gt "$now" ]; do
   [ $((tries += 1)) -lt 200 ] || exit 1
@@ -164,14 +164,15 @@ fn lose_power(lab: &TestLab) {
     let started = || in_reader("cut -d' ' -f22 /proc/1/stat").out;
     wait_until("the reader runs", || !started().is_empty());
 
-    let (before, plain) = (started(), r#"spare = "/spare""#);
-    let synced = r#"spare = { path = "/spare", sync = true }"#;
-    let spec = lab.place.spec();
-    lab.place.edit_spec(plain, synced);
+    let (before, spec) = (started(), lab.place.spec());
+    for path in ["/data", "/notes"] {
+        let unsynced = format!("notes = {{ path = {path:?}, sync = false }}");
+        lab.place.edit_spec(&format!("notes = {path:?}"), &unsynced);
+    }
     lab.expect_up();
     // The `up` after the power loss undoes it.
     lab.put_spec_back(&spec);
-    assert_eq!(started(), before, "`sync = true` has restarted the application");
+    assert_eq!(started(), before, "`sync = false` has restarted the application");
 
     survive(lab, |worker| {
         write("/notes");
@@ -186,8 +187,8 @@ fn lose_power(lab: &TestLab) {
         let files = lab.on_ok(&worker, &read);
         assert_eq!(files, "created:new\noverwritten:new\nrenamed:new\n", "{volume}");
     }
-    let options = lab.on_ok(&worker, "findmnt -no OPTIONS /mnt/ennead-volumes/spare");
-    assert!(!options.contains("sync") && options.contains("nosuid,nodev"), "{options}");
+    let options = lab.on_ok(&worker, "findmnt -no OPTIONS /mnt/ennead-volumes/notes");
+    assert!(options.contains("sync") && options.contains("nosuid,nodev"), "{options}");
 }
 
 fn hang(lab: &TestLab) {

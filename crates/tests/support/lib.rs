@@ -22,7 +22,7 @@ use std::process::{Child, Command, Output, Stdio};
 use std::sync::LazyLock;
 use std::time::Instant;
 
-use ennead_components::artifact::{KUBE, LOGS};
+use ennead_components::artifact::PACKAGED;
 use ennead_hcloud::lab::CALLERS_ARTIFACTS;
 use ennead_lab::doctor::{self, DoctorCheck};
 use serde_json::Value;
@@ -165,11 +165,11 @@ impl Place {
         self.remover = Some(remover.spawn().unwrap());
     }
 
-    /// Spares a test whose servers never boot the build of Kubernetes and of the log store.
+    /// Spares a test whose servers never boot the builds of Kubernetes and the other artifacts.
     pub fn without_artifacts(self) -> Self {
         // Root looks into the first directory, and other accounts into the second.
         for directory in [NO_ARTIFACTS, ".cache/ennead/artifacts"] {
-            for artifact in [KUBE, LOGS] {
+            for artifact in PACKAGED {
                 std::fs::create_dir_all(self.dir.join(directory).join(artifact.id)).unwrap();
             }
         }

@@ -13,6 +13,8 @@ pub enum Action {
     InstallUpdates(Subject),
     /// Requests a reboot if an update requires one, and returns before it begins.
     RebootIfNeeded(Subject),
+    /// Requests a reboot in any case.
+    Reboot(Subject),
 }
 
 impl ComponentAction for Action {
@@ -22,14 +24,14 @@ impl ComponentAction for Action {
         match self {
             // `apt` is aborted much sooner if it stops making progress.
             Self::InstallUpdates(_) => 6 * 3600,
-            Self::RebootIfNeeded(_) => 60,
+            Self::RebootIfNeeded(_) | Self::Reboot(_) => 60,
         }
     }
 
     fn risk(&self) -> Risk {
         match self {
             Self::InstallUpdates(_) => Risk::None,
-            Self::RebootIfNeeded(_) => Risk::Restart,
+            Self::RebootIfNeeded(_) | Self::Reboot(_) => Risk::Restart,
         }
     }
 }

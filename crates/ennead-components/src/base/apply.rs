@@ -27,12 +27,10 @@ pub(super) async fn apply(
 ) -> Result<bool, ComponentError> {
     match Action::parse(verb, arguments)? {
         Action::InstallUpdates(_) => install(host).await,
-        Action::RebootIfNeeded(_) => {
-            let needs_reboot = observe(host).await?.reboot.is_some();
-            if needs_reboot {
-                host.run_ok(&Command::new("sh").args(["-c", REBOOT])).await?;
-            }
-            Ok(needs_reboot)
+        Action::RebootIfNeeded(_) if observe(host).await?.reboot.is_none() => Ok(false),
+        Action::RebootIfNeeded(_) | Action::Reboot(_) => {
+            host.run_ok(&Command::new("sh").args(["-c", REBOOT])).await?;
+            Ok(true)
         }
     }
 }

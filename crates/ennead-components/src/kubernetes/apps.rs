@@ -61,6 +61,11 @@ pub fn database_secret(database: impl AsRef<str>) -> String {
     format!("database-{}", database.as_ref().replace('_', "-"))
 }
 
+/// Returns whether a secret is the password of an application's database.
+pub fn is_database_secret(name: &str, kind: &SecretKind) -> bool {
+    name.starts_with(&database_secret("")) && matches!(kind, SecretKind::Generated(_))
+}
+
 /// Returns the secrets that applications need.
 pub(super) fn secret_requests(context: &Context<'_>) -> Vec<SecretRequest> {
     let of_app = |app: &App| {

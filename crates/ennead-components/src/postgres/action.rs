@@ -23,7 +23,7 @@ pub enum Action {
     CatchUp,
     /// Copies the database again if this replica can never follow the primary.
     Rejoin(Member),
-    /// Restarts PostgreSQL if its settings need that.
+    /// Restarts PostgreSQL if its settings, or a new version of Patroni, need that.
     RestartPending(Restart),
     /// Makes a replica the primary, if this instance is the primary.
     HandOverPrimary(HandOver),
@@ -32,6 +32,8 @@ pub enum Action {
     SwitchOver(HandOver),
     /// Makes this replica the primary, although it may lack the last writes.
     Promote(Subject),
+    /// Lets this primary commit without a replica, until one is back.
+    WriteAlone,
     /// Checks whether the primary can return to the home site, and then runs `TakeOver`.
     ReturnHome(Return),
     /// Moves the primary to the home site.
@@ -40,7 +42,8 @@ pub enum Action {
     DiscardUnstartedCopy(String),
     /// Examines the databases, for `status` and the metrics.
     Survey,
-    /// Restarts this replica whenever its replay hangs. Never returns.
+    /// Restarts this replica whenever its replay hangs, and keeps this primary from committing
+    /// alone. Never returns.
     WatchReplay(Watch),
 }
 
@@ -50,7 +53,7 @@ impl ComponentAction for Action {
     fn timeout_s(&self) -> u32 {
         match self {
             // The cluster has to be created first.
-            Self::AwaitFounder(_) | Self::Configure(_) => 90,
+            Self::AwaitFounder(_) | Self::Configure(_) | Self::WriteAlone => 90,
             // A replica may have to catch up first.
             Self::HandOverPrimary(_)
             | Self::SwitchOver(_)

@@ -19,6 +19,14 @@ groups:
         annotations:
           summary: "{{ $value }} members report that they are the primary"
           runbook: "`ennead ssh NODE -- patronictl -c /etc/patroni/config.yml list`; stop patroni on the one without the lock"
+      - alert: DatabaseWithoutReplica
+        expr: ennead_database_alone == 1
+        for: 1m
+        keep_firing_for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "no replica confirms the commits of {{ $labels.instance }}: writes wait, or are on one server only"
+          runbook: "`ennead status` shows which, and what the replicas do; `ennead database write-alone` lets writes go on"
       - alert: FailoverPaused
         expr: max(patroni_is_paused) == 1
         for: 1h

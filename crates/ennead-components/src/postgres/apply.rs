@@ -47,6 +47,7 @@ pub(super) async fn apply(
             switch_over(host, wanted.node.as_str(), to).await?.map(|()| true)
         }
         Action::Promote(replica) => promote(host, replica.node.as_str()).await,
+        Action::WriteAlone => super::strict::write_alone(host).await,
         Action::ReturnHome(wanted) => super::home::return_home(host, wanted).await,
         Action::TakeOver(wanted) => super::home::take_over(host, wanted).await,
         Action::DiscardUnstartedCopy(data) => super::unstarted::discard(host, &data).await,

@@ -53,9 +53,10 @@ pub fn idle_session(name: &str) -> Command {
     session.env("PGAPPNAME", name).deadline(Duration::from_secs(crate::COPY_DEADLINE_S.into()))
 }
 
-/// Returns the command that runs the script of an order. Its template has only constants.
+/// Returns the command that runs the script of an order. Its template has only constants. Its
+/// commits wait for no replica, which may get its own order only after this one.
 pub(super) fn script(script: &str) -> Command {
-    superuser().stdin(script)
+    superuser().stdin(script).env("PGOPTIONS", "-c synchronous_commit=local")
 }
 
 fn superuser() -> Command {

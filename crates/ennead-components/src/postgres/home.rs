@@ -87,8 +87,8 @@ mod tests {
         let wanted =
             Return { node: "a1".to_owned(), home: Vec::new(), instances: 3, nodes: Vec::new() };
         let healthy = json!([
-            { "Member": "a1", "Role": "Quorum Standby", "State": "streaming", "Lag in MB": 0, "Tags": { "failover_priority": 2 } },
-            { "Member": "a2", "Role": "Quorum Standby", "State": "streaming", "Lag in MB": 0 },
+            { "Member": "a1", "Role": "Quorum Standby", "State": "streaming", "Receive Lag": 0, "Tags": { "failover_priority": 2 } },
+            { "Member": "a2", "Role": "Quorum Standby", "State": "streaming", "Receive Lag": 0 },
             { "Member": "h1", "Role": "Leader", "State": "running" },
         ]);
         let with = |at: usize, key: &str, value: Value| {
@@ -100,8 +100,8 @@ mod tests {
         assert_eq!(with(0, "Tags", json!({ "failover_priority": 2 })).as_deref(), Some("h1"));
         assert_eq!(with(0, "Tags", json!({ "nofailover": true })), None);
         assert_eq!(with(2, "Tags", json!({ "failover_priority": 2 })), None);
-        assert_eq!(with(0, "Lag in MB", json!(900)), None);
-        assert_eq!(with(0, "Lag in MB", json!("unknown")), None);
+        assert_eq!(with(0, "Receive Lag", json!(900)), None);
+        assert_eq!(with(0, "Receive Lag", json!("unknown")), None);
         assert_eq!(with(1, "State", json!("starting")), None);
     }
 }

@@ -13,12 +13,13 @@ use ennead_host::clock::{Stopwatch, pause_for, wait_until};
 use ennead_host::{Command, Host, files, with_causes};
 use ennead_model::{Condition, Node, OnChange};
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
 use super::action::Watch;
 use super::client::{patronictl, query};
 use super::members::{self, Member, Position};
 use super::plan::data_directory;
+use super::strict;
 use crate::action::{file, succeeds, unit};
 use crate::component::ComponentError;
 use crate::processes::{Activity, children, title};
@@ -74,8 +75,14 @@ pub(super) async fn watch(host: &dyn Host, watch: &Watch) -> Result<bool, Compon
     loop {
         pause_for(ROUND).await;
 
-        // A process that has run at all is not hung, however large its backlog.
         let now = startup_process(&watch.data).and_then(|id| Some((id, Activity::of(id)?)));
+        if now.is_none()
+            && let Err(error) = strict::begin_if_confirmed(host, &watch.data).await
+        {
+            tracing::warn!("the primary may still commit alone: {}", with_causes(&error));
+        }
+
+        // A process that has run at all is not hung, however large its backlog.
         still =
             if now == last && now.is_some_and(|(_, it)| !it.wants_cpu()) { still + 1 } else { 0 };
         last = now;
@@ -145,9 +152,7 @@ impl Replica<'_> {
         yielded: &mut Option<Stopwatch>,
     ) -> Result<(), ComponentError> {
         // Nobody would start it again.
-        let settings = format!("{}/patroni.dynamic.json", self.watch.data);
-        let settings = files::read(settings.as_str().into())?.unwrap_or_default();
-        if serde_json::from_slice::<Value>(&settings).unwrap_or_default()["pause"] == true {
+        if strict::cached_settings(&self.watch.data)?["pause"] == true {
             return Ok(());
         }
 

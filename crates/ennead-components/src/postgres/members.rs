@@ -31,7 +31,7 @@ pub(super) struct Member {
     role: String,
     pub(super) state: String,
     /// Of the WAL that it has received, not replayed.
-    #[serde(rename = "Lag in MB", default)]
+    #[serde(rename = "Receive Lag", default)]
     pub(super) lag_mb: Value,
     #[serde(default)]
     tags: Value,
@@ -55,7 +55,7 @@ impl Position {
 impl Member {
     /// Returns whether it holds the lock. It may not be promoted yet.
     pub(super) fn leads(&self) -> bool {
-        self.role == "Leader"
+        matches!(self.role.as_str(), "Leader" | "Promoted")
     }
 
     /// Returns whether an election counts on it having the commits that it has confirmed.

@@ -19,6 +19,11 @@ SELECT row_to_json(seen) FROM (SELECT
         FROM pg_stat_database) AS checksums,
     CASE WHEN NOT in_recovery THEN (SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming') END AS replicas,
     ARRAY(SELECT application_name FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum') ORDER BY 1) AS synchronous,
+    -- Each instance of the spec has a physical slot in the cluster's settings.
+    CASE WHEN NOT in_recovery AND NOT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state IN ('sync', 'quorum')) THEN
+        CASE WHEN current_setting('synchronous_standby_names') <> '' THEN 'waits'
+        WHEN jsonb_array_length(jsonb_path_query_array(pg_read_file('patroni.dynamic.json', 0, 1000000, true)::jsonb,
+            '$.slots.* ? (@.type == "physical")')) > 1 THEN 'commits' END END AS alone,
     (SELECT last_failed_wal FROM pg_stat_archiver WHERE NOT in_recovery
         AND last_failed_time > coalesce(last_archived_time, '-infinity')) AS unarchived,
     ARRAY(SELECT jsonb_build_object('name', s.subname, 'database', datname, 'is_copying', count(relid) > 0,

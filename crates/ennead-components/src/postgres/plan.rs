@@ -16,7 +16,7 @@ use super::vacuum::Vacuum;
 use super::wal_limits::WalLimits;
 use super::{
     APP, APP_SECRET, BACKUP, NAME, PLATFORM, POOLER, PORT, RESERVED_ROLES, REST_PORT, SETTLED_ROLE,
-    SOCKET_DIRECTORY, connections_max, extensions,
+    SOCKET_DIRECTORY, connections_max, extensions, patroni,
 };
 use crate::action::{
     boot_script, directory, file, https_ok, metrics, metrics_port, peers, script, secret_file,
@@ -145,7 +145,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let drop_in = DropIn { data_directory: data_directory(context.options.postgres.version) };
 
     let mut declaration = Declaration {
-        packages: vec!["patroni".to_owned(), "python3-etcd".to_owned(), "etcd-client".to_owned()],
+        packages: vec!["etcd-client".to_owned()],
         directories: vec![
             directory("/etc/patroni", "root", "root", 0o755),
             directory(TLS_DIRECTORY, "root", USER, 0o750),
@@ -197,6 +197,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     };
 
     add_software(&mut declaration, context);
+    patroni::add(&mut declaration);
     declaration.files.extend(extensions::files(context));
     add_data(&mut declaration, context, node);
     super::slots::add(&mut declaration);

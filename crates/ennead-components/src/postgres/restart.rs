@@ -1,25 +1,27 @@
-//! Applies settings that PostgreSQL reads only when it starts. One instance restarts at a time,
-//! since orders for members of a quorum run one after another. A primary hands over first, unless
-//! the new settings lower a limit.
+//! Applies settings that PostgreSQL reads only when it starts, and a new version of Patroni. One
+//! instance restarts at a time, since orders for members of a quorum run one after another. A
+//! primary hands over first, unless the new settings lower a limit.
 
 use std::time::Duration;
 
-use ennead_host::Host;
 use ennead_host::clock::wait_until;
+use ennead_host::{Command, Host};
 use ennead_model::NodeName;
 use serde_json::Value;
 
-use super::SETTLED_ROLE;
 use super::action::{HandOver, Restart};
 use super::apply::{contains, failure};
 use super::client::{patronictl, query};
 use super::pause_for_switchover::holding_clients;
+use super::{SETTLED_ROLE, patroni};
 use crate::component::ComponentError;
 
 /// How long Patroni may take to hand new settings to PostgreSQL: a few iterations of its loop.
 const TAKEN_DEADLINE: Duration = Duration::from_secs(30);
 /// How long a member may take to be back after a restart or a switchover.
 const BACK_DEADLINE: Duration = Duration::from_mins(1);
+/// How long Patroni may take to stop, which includes PostgreSQL's last checkpoint.
+const STOPPED_DEADLINE: Duration = Duration::from_secs(130);
 /// How long a replica may take until it can become the primary.
 const HAND_OVER_DEADLINE: Duration = Duration::from_secs(50);
 /// How long a replica may take to lead after a promotion was requested.
@@ -34,7 +36,7 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// lists pending settings from this node's own file.
 pub(super) const PENDING: &str = include_str!("pending-restart.sql");
 
-/// Restarts PostgreSQL if settings need it. Returns true if it did.
+/// Restarts PostgreSQL if settings or a new Patroni need it. Returns true if it did.
 pub(super) async fn restart_pending(
     host: &dyn Host,
     wanted: Restart,
@@ -50,7 +52,8 @@ pub(super) async fn restart_pending(
     });
     read.await.map_err(|late| failure(late.to_string()))?;
 
-    if fetch(host, PENDING).await?.is_empty() {
+    let is_outdated = patroni::is_outdated(host).await?;
+    if !is_outdated && fetch(host, PENDING).await?.is_empty() {
         return Ok(false);
     }
 
@@ -59,18 +62,25 @@ pub(super) async fn restart_pending(
     if leads && !shrinks(host).await? && switch_over(host, &wanted.member, None).await?.is_ok() {
         leads = false;
         wait_until_back(host).await?;
-        if fetch(host, PENDING).await?.is_empty() {
+        if !is_outdated && fetch(host, PENDING).await?.is_empty() {
             return Ok(true);
         }
     }
 
-    let restart = patronictl().args(["restart", "--force", &wanted.scope, &wanted.member]);
+    let restart = async {
+        let command = if is_outdated {
+            Command::new("systemctl").args(["restart", patroni::UNIT]).deadline(STOPPED_DEADLINE)
+        } else {
+            patronictl().args(["restart", "--force", &wanted.scope, &wanted.member])
+        };
+        host.run_ok(&command).await?;
+        wait_until_back(host).await
+    };
     if leads {
-        holding_clients(host, host.run_ok(&restart)).await??;
+        holding_clients(host, restart).await??;
     } else {
-        host.run_ok(&restart).await?;
+        restart.await?;
     }
-    wait_until_back(host).await?;
     Ok(true)
 }
 

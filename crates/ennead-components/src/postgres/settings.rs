@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 use ennead_model::Node;
 use serde_json::{Value, json};
 
-use super::NAME;
 use super::connection_limits::before_login::{Limits, STREAMS_MAX};
 use super::spec::Slot;
 use super::wal_limits::WalLimits;
+use super::{NAME, strict};
 use crate::Context;
 use crate::wal_archive::{ARCHIVE_COMMAND, has_repository};
 
@@ -68,7 +68,6 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
         "check_timeline": true,
         "failsafe_mode": true,
         "synchronous_mode": "quorum",
-        "synchronous_mode_strict": false,
         "synchronous_node_count": options.synchronous_node_count,
         "postgresql": {
             "use_pg_rewind": true,
@@ -89,6 +88,9 @@ pub(super) fn cluster_settings(context: &Context<'_>) -> Value {
         },
     });
 
+    if context.fleet.running(NAME).count() == 1 {
+        settings[strict::SETTING] = false.into();
+    }
     for (name, default) in OF_CLUSTER {
         let value = options.settings.get(name).map(text);
         settings["postgresql"]["parameters"][name] = value.as_deref().unwrap_or(default).into();

@@ -49,6 +49,8 @@ pub struct Status {
     pub replicas: Option<usize>,
     /// The replicas that may confirm a commit.
     pub synchronous: Vec<String>,
+    /// What it does if it is a primary that should have a replica, and has none.
+    pub alone: Option<Alone>,
     /// The WAL segment that could not be archived, if the last attempt failed.
     pub unarchived: Option<String>,
     pub following: Vec<Subscription>,
@@ -60,6 +62,26 @@ pub struct Status {
     pub replays_own_wal: bool,
     /// Describes how far it is in copying the database.
     pub copy: Option<String>,
+}
+
+/// What a primary without a replica does with writes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Alone {
+    Waits,
+    Commits,
+}
+
+impl Alone {
+    fn describe(self) -> &'static str {
+        match self {
+            Self::Waits => {
+                "writes wait until a replica is back; `ennead database write-alone` lets them go on \
+                 without one"
+            }
+            Self::Commits => "it commits without a replica, so only its disk has the last writes",
+        }
+    }
 }
 
 /// A session that others wait for.
@@ -158,6 +180,7 @@ impl InstanceStatus for Status {
 
     fn warnings(&self, node: &str) -> Vec<String> {
         let mut own = self.obstacles(node);
+        own.extend(self.alone.map(|it| it.describe().to_owned()));
         own.extend(self.copy.clone());
         own.extend(self.lag_bytes.filter(|lag| *lag > NEAR).map(describe));
         for slot in self.slots.iter().filter(|_| self.role() == Some(Role::Primary)) {
@@ -203,6 +226,7 @@ impl InstanceStatus for Status {
 
     fn metrics(&self, to: &mut Metrics) {
         to.add_some("ennead_database_xid_age", &[], self.xid_age);
+        to.add("ennead_database_alone", &[], u8::from(self.alone.is_some()));
         to.add("ennead_database_crashed", &[], u8::from(self.has_crashed()));
         for (database, share) in &self.shares {
             let ratio = f64::from(share.open) / f64::from(share.limit);

@@ -136,7 +136,7 @@ pub(crate) fn host(context: &Context<'_>) -> String {
     internal_name(context, "cache")
 }
 
-pub(crate) fn cache_secret(name: &impl std::fmt::Display) -> String {
+pub fn cache_secret(name: &impl std::fmt::Display) -> String {
     format!("{SECRET_PREFIX}{name}")
 }
 

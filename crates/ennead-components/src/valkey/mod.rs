@@ -10,8 +10,9 @@ mod plan;
 mod spec;
 
 pub use action::Action;
+pub use caches::cache_secret;
 pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, caches, is_cache_secret};
-pub(crate) use caches::{PROBE_SECRET, cache_secret, host, variables};
+pub(crate) use caches::{PROBE_SECRET, host, variables};
 pub use instance::console;
 pub use observe::leads;
 pub use spec::{EVICTIONS, Options};

@@ -18,6 +18,10 @@ SELECT json_build_object(
     'released', ARRAY(SELECT extname FROM pg_extension WHERE extowner = datdba AND extname <> 'pg_cron'),
     'privileges', ARRAY(SELECT json_build_object('extension', extension, 'keyword', keyword, 'name', name, 'field', field, 'grants', grants)
         FROM objects WHERE owner = 'postgres'::regrole::bigint AND (field = '' OR is_changed)),
+    'defaults', ARRAY(SELECT json_build_object('schema', nspname, 'kind', defaclobjtype::text, 'grants', ARRAY(
+            SELECT json_build_array(rolname, privilege_type, is_grantable)
+            FROM aclexplode(defaclacl) LEFT JOIN pg_roles r ON r.oid = grantee WHERE grantee <> defaclrole ORDER BY rolname, privilege_type))
+        FROM pg_default_acl LEFT JOIN pg_namespace n ON n.oid = defaclnamespace WHERE defaclrole = 'postgres'::regrole),
     'roles', ARRAY(SELECT rolname FROM pg_roles WHERE oid IN (
         SELECT refobjid FROM pg_shdepend WHERE refclassid = 'pg_authid'::regclass AND (dbid = d.oid OR (classid, objid) = (d.tableoid, d.oid)))),
     'settings', ARRAY(SELECT json_build_array(rolname, setconfig)

@@ -10,13 +10,13 @@ use super::sessions::Sessions;
 use super::subscriptions::unsubscribe;
 use crate::{Error, Identifier, Password, SlotName, SortOrder, sql};
 
-/// What becomes of an application's previous password.
+/// What becomes of an application's former passwords.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OldPassword {
     Revoke,
     /// Like `Revoke`, while replicas use the current one: that is not set again.
     RevokeOthers,
-    /// Old replicas use it until new ones are ready.
+    /// Old replicas use one of them until new ones are ready.
     Keep,
 }
 
@@ -63,13 +63,12 @@ impl Application {
             postgres.run(sql!("ALTER ROLE {} LOGIN PASSWORD {}", login, password)).await?;
         }
 
-        // Of the earlier logins, at most the newest keeps working. An owner without a password can
-        // log in only so that its jobs run.
+        // An owner without a password can log in only so that its jobs run.
         let others = "SELECT rolname FROM pg_authid WHERE rolcanlogin AND rolpassword IS NOT NULL
-            AND rolname ~ $1 AND rolname <> $2 ORDER BY oid DESC";
+            AND rolname ~ $1 AND rolname <> $2";
         let pattern = format!("^{database}(_[0-9a-f]{{{LOGIN_DIGITS}}})?$");
         let others: Vec<Identifier> = postgres.column(others, &[&pattern, login.as_str()]).await?;
-        for role in others.iter().skip(usize::from(*old_password == OldPassword::Keep)) {
+        for role in others.iter().filter(|_| *old_password != OldPassword::Keep) {
             postgres.run(sql!("ALTER ROLE {} NOLOGIN", role)).await?;
         }
 

@@ -170,7 +170,19 @@ impl Request {
             match futures::future::join3(slots, brake, kept_wal::keep(socket_directory)).await {}
         }
 
-        match Instance::open(socket_directory).await {
+        // Orders and restores repeat these, and may start a replica only afterwards.
+        let may_commit_alone = matches!(
+            self,
+            Self::EnsureOwn { .. }
+                | Self::EnsureApplication(..)
+                | Self::EnsureSupabase { .. }
+                | Self::CreateExtension(..)
+                | Self::ForgetMigrations(_)
+                | Self::OpenPostgres
+                | Self::Harden(None)
+                | Self::LimitLogins(_)
+        );
+        match Instance::open(socket_directory, may_commit_alone).await {
             Ok(instance) => self.execute_in(&instance).await,
             // An instance that is down gets the limits from the primary.
             Err(_) if matches!(self, Self::LimitLogins(_)) => Ok(Value::Null),
@@ -280,23 +292,35 @@ async fn keep_trying(
 /// An instance of PostgreSQL on this node.
 struct Instance<'a> {
     socket_directory: &'a str,
+    /// Whether its sessions commit without a replica while there is none.
+    may_commit_alone: bool,
     /// A session in a database that no application can open.
     postgres: Connection,
 }
 
 impl<'a> Instance<'a> {
-    async fn open(socket_directory: &'a str) -> Result<Self, Error> {
-        let mut postgres = connect(socket_directory, "postgres").await?;
+    async fn open(socket_directory: &'a str, may_commit_alone: bool) -> Result<Self, Error> {
+        let postgres = connect(socket_directory, "postgres").await?;
+        let mut instance = Self { socket_directory, may_commit_alone, postgres };
         // A new instance and an older backup lack it, and then `postgres` is still closed.
         let exists = "SELECT FROM pg_database WHERE datname = $1 AND datallowconn";
-        if postgres.finds(exists, &[PLATFORM]).await? {
-            postgres = connect(socket_directory, PLATFORM).await?;
+        if instance.postgres.finds(exists, &[PLATFORM]).await? {
+            instance.postgres = connect(socket_directory, PLATFORM).await?;
         }
-        Ok(Self { socket_directory, postgres })
+        instance.prepare(&instance.postgres).await?;
+        Ok(instance)
     }
 
     async fn connect(&self, database: &str) -> Result<Connection, Error> {
-        connect(self.socket_directory, database).await
+        let session = connect(self.socket_directory, database).await?;
+        self.prepare(&session).await?;
+        Ok(session)
+    }
+
+    async fn prepare(&self, session: &Connection) -> Result<(), Error> {
+        let alone = "SELECT set_config('synchronous_commit', 'local', false)
+            WHERE NOT EXISTS (SELECT FROM pg_stat_replication WHERE sync_state = 'quorum')";
+        if self.may_commit_alone { session.run(alone).await } else { Ok(()) }
     }
 
     /// Waits until no other request is making changes: PostgreSQL fails if two sessions alter one

@@ -40,6 +40,26 @@ impl Privileges {
     }
 }
 
+/// What roles get on one kind of object that the superuser creates later.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct DefaultPrivileges {
+    /// `None` for all schemas.
+    pub(super) schema: Option<Identifier>,
+    /// As in `pg_default_acl`.
+    kind: String,
+    /// As in [`Privileges`].
+    grants: Vec<(Option<Identifier>, String, bool)>,
+}
+
+/// Sets the superuser's default privileges. Schemas that do not exist are skipped.
+pub(super) async fn set_defaults(
+    session: &Connection,
+    all: &[DefaultPrivileges],
+) -> Result<(), Error> {
+    session.run_each(include_str!("default-privileges.sql"), &[&json!(all).to_string()]).await
+}
+
 /// Returns a query that can read the table `objects`, which is `extension-objects.sql`.
 pub(super) fn with_objects(query: &'static str) -> Sql {
     let objects = Sql::from(include_str!("extension-objects.sql"));

@@ -20,7 +20,7 @@ use ennead_model::DatabaseName;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::privileges::{self, Privileges};
+use super::privileges::{self, DefaultPrivileges, Privileges};
 use super::roles::ensure_role;
 use super::{Extension, Instance, databases, extensions, jobs, tunnels};
 use crate::{Connection, Error, Identifier, SortOrder, Text, sql};
@@ -46,6 +46,9 @@ pub struct Blueprint {
     released: Vec<Identifier>,
     /// Those on the superuser's objects in extensions.
     pub(super) privileges: Vec<Privileges>,
+    /// Those of the superuser.
+    #[serde(default)]
+    pub defaults: Vec<DefaultPrivileges>,
     /// The rows of `cron.job`; `None` without `pg_cron`.
     pub(super) jobs: Option<Vec<Value>>,
     /// The roles that own something in it, or have privileges or settings there.
@@ -66,6 +69,9 @@ pub struct Swap {
     /// The new name of the database that has that name now; `None` if there must be none.
     pub keep_as: Option<DatabaseName>,
     pub owner: Identifier,
+    /// From the blueprint. They need the schemas, which exist only now.
+    #[serde(default)]
+    pub defaults: Vec<DefaultPrivileges>,
 }
 
 pub(super) async fn describe(
@@ -181,6 +187,8 @@ impl Swap {
         let Self { restored, name, keep_as, .. } = self;
         let postgres = &instance.postgres;
         instance.take_turn().await?;
+        privileges::set_defaults(&instance.connect(restored.as_str()).await?, &self.defaults)
+            .await?;
 
         // The roles of tunnels could not be dropped later, when they have privileges in a database
         // of another name.
@@ -225,7 +233,7 @@ async fn while_disconnecting(
     databases: [&str; 2],
     work: impl Future<Output = Result<(), Error>>,
 ) -> Result<(), Error> {
-    let session = Instance::open(instance.socket_directory).await?.postgres;
+    let session = Instance::open(instance.socket_directory, false).await?.postgres;
     let disconnect = async {
         let terminate =
             "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname IN ($1, $2)";

@@ -24,17 +24,16 @@ ALTER DATABASE supabase SET search_path = "$user", public, extensions;
 CREATE EXTENSION pgcrypto SCHEMA extensions;
 CREATE EXTENSION "uuid-ossp" SCHEMA extensions;
 
--- New tables in `public` are open to all clients until row-level security is enabled: `ennead status` lists them.
--- For a project that does not want that, the deploy takes the owner's defaults away before the first migration.
-ALTER DEFAULT PRIVILEGES FOR ROLE supabase IN SCHEMA public
-  GRANT ALL ON TABLES TO anon, authenticated, service_role, supabase;
+-- Clients get nothing on new objects in `public`, as after close.sql. A project can open the owner's with reopen.sql.
+SET LOCAL ROLE supabase;
+CREATE SCHEMA supabase_migrations;
+CREATE TABLE supabase_migrations.ennead_closed AS SELECT false AS may_have_old_grants;
+ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT UPDATE ON SEQUENCES TO anon, authenticated, service_role;
+RESET ROLE;
 -- A trigger on a table of the superuser, or a foreign key to one, would run the owner's functions as the superuser.
-ALTER DEFAULT PRIVILEGES FOR ROLE postgres IN SCHEMA public
-  GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO anon, authenticated, service_role, supabase;
-ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
-  GRANT ALL ON SEQUENCES TO anon, authenticated, service_role, supabase;
-ALTER DEFAULT PRIVILEGES FOR ROLE postgres, supabase IN SCHEMA public
-  GRANT ALL ON FUNCTIONS TO anon, authenticated, service_role, supabase;
+ALTER DEFAULT PRIVILEGES FOR ROLE postgres IN SCHEMA public GRANT SELECT, INSERT, UPDATE, DELETE ON TABLES TO supabase;
+ALTER DEFAULT PRIVILEGES FOR ROLE postgres IN SCHEMA public GRANT ALL ON SEQUENCES TO supabase;
+ALTER DEFAULT PRIVILEGES FOR ROLE postgres IN SCHEMA public GRANT ALL ON FUNCTIONS TO supabase;
 ALTER DEFAULT PRIVILEGES FOR ROLE supabase_storage_admin IN SCHEMA storage
   GRANT ALL ON TABLES TO anon, authenticated, service_role;
 ALTER DEFAULT PRIVILEGES FOR ROLE supabase_storage_admin IN SCHEMA storage

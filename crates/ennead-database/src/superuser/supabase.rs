@@ -43,6 +43,7 @@ pub(super) async fn ensure(
     if session.value("SELECT to_regnamespace('extensions') IS NULL", &[]).await? {
         session.run(include_str!("supabase-once.sql")).await?;
     }
+    session.run(include_str!("supabase-close.sql")).await?;
     // A restore loses these. Projects put functions of their own there too.
     let share = "GRANT USAGE ON SCHEMA extensions TO anon, authenticated, service_role;
         GRANT USAGE, CREATE ON SCHEMA extensions TO supabase; COMMIT";

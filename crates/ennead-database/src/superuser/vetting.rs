@@ -69,7 +69,15 @@ impl Unvetted {
             privileges.only_revokes = live.is_none_or(|it| !it.privileges.contains(privileges));
         }
 
-        let gaps = vet_settings(instance, &mut blueprint, live).await?;
+        let mut gaps = vet_settings(instance, &mut blueprint, live).await?;
+        let is_new = |it: &mut _| live.is_none_or(|live| !live.defaults.contains(it));
+        for defaults in blueprint.defaults.extract_if(.., is_new) {
+            let schema = defaults.schema.as_ref().map_or("all schemas", Identifier::as_str);
+            gaps.push(Text::lossy(format!(
+                "not restored: the superuser's default privileges in {schema}, which {original} \
+                 does not have now; set them in `ennead psql`"
+            )));
+        }
         Ok((blueprint, gaps))
     }
 }

@@ -20,6 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::catalogue::drill_of;
 use crate::evidence::Evidence;
+use crate::frame::require_all_in_use;
 use crate::{
     DrillError, DrillOptions, DrillReport, Fault, PlatformInfo, Target, Tell, may_begin, rehearse,
 };
@@ -83,8 +84,8 @@ pub async fn execute(
     }
     may_begin(session, &ground, &options).map_err(|error| drill_error(&error, global))?;
 
-    // Nodes keep copies of the audit log. Their addresses come from the cloud.
-    session.observe_cloud().await?;
+    // This also finds the nodes, which keep copies of the audit log.
+    require_all_in_use(session).await?;
     let audit = session.begin_audit(&format!("drill {}", asked.repeat()), None).await?;
     let report = session
         .keeping_primaries(Box::pin(rehearse(session, &ground, &options, tell, cancel)))
@@ -118,7 +119,7 @@ pub(crate) fn ground(session: &Session) -> Result<PlatformInfo, CommandError> {
     let password = session.vault().resolve(&Ref::new(RefKind::Secret, "postgres-app"));
     Ok(PlatformInfo {
         fleet: spec.fleet.clone(),
-        drills: spec.drills,
+        drills: session.allows_drills(),
         login: Login {
             server_name: format!("db.{}.internal", spec.platform),
             ca: "/etc/ennead/ca.pem".into(),

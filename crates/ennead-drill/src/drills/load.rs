@@ -66,7 +66,7 @@ pub async fn run(
     show: impl Fn(&Outcome<'_>),
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session)?;
+    require_permission(&session).await?;
 
     let spec = session.spec();
     let app = app_with_users(session.spec(), options.app)?;
@@ -83,7 +83,9 @@ pub async fn run(
 
     let Options { rate, connections, seconds, users, sources, .. } = *options;
     let (addresses, host) = (&addresses[..], host.as_str());
-    let load = Load { addresses, sources, host, requests, users, rate, connections, seconds };
+    let authorities = &session.vault().trusted_authorities().unwrap_or_default();
+    let load =
+        Load { addresses, sources, host, requests, users, authorities, rate, connections, seconds };
 
     // Before the audit log has the drill, so that it also gets its end.
     let cancel = cancelled_by_ctrl_c()?;

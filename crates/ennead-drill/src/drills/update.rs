@@ -3,13 +3,14 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use ennead_audit::UPDATE;
 use ennead_deploy::routes::require_routes;
-use ennead_host::Command;
 use ennead_model::{App, AppName, Entry};
+use ennead_planner::plan::reboot_plan;
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, operation};
-use ennead_terminal::error::{CommandError, OrExit as _};
+use ennead_terminal::error::CommandError;
 use ennead_terminal::exit_code::Exit;
 
 use super::apps::app_with_users;
@@ -26,7 +27,7 @@ const MOVE_MAX: Duration = Duration::from_secs(10);
 /// Runs the drill with one application, by default the first with a route.
 pub async fn run(global: &Global, app: Option<&AppName>, show: Show) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session)?;
+    require_permission(&session).await?;
     let app = app_with_users(session.spec(), app)?;
 
     say_with_time("waiting until the platform is healthy");
@@ -105,13 +106,10 @@ async fn rehearse(
 /// Updates every node as if each had to reboot.
 async fn reboot_all(session: &Session) -> Result<(), CommandError> {
     let lock = session.lock("drill update-under-load", false).await?;
-    for node in session.pool().names() {
-        let needs_reboot = Command::new("touch").arg("/run/reboot-required");
-        session.pool().run(&node, &needs_reboot).await.or_exit(Exit::DrillFailed)?;
-    }
+    let plan = session.decide(&session.observe().await?, &[], reboot_plan);
+    operation::refuse_blocked(&plan)?;
 
-    match Box::pin(operation::update_nodes(session, lock)).await? {
-        Exit::Done => healthy(session).await,
-        _ => Err(CommandError::new(Exit::DrillFailed, "the nodes cannot be updated now")),
-    }
+    operation::announce(&plan);
+    Box::pin(operation::execute(session, UPDATE, lock, &plan)).await?;
+    healthy(session).await
 }

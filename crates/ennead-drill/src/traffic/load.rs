@@ -6,9 +6,14 @@ use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, pause_for, timeout};
 use ennead_host::environment;
+use ennead_host::tls;
 use ennead_terminal::error::{CommandError, OrExit as _, chain};
 use ennead_terminal::exit_code::Exit;
 use reqwest::header::{CONTENT_TYPE, HeaderMap, HeaderValue};
+use rustls::client::Resumption;
+use rustls::pki_types::CertificateDer;
+use rustls::pki_types::pem::PemObject as _;
+use rustls::{ClientConfig, RootCertStore};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
@@ -30,6 +35,8 @@ pub(crate) struct Load<'a> {
     pub(crate) requests: &'a [Request],
     /// The headers of each user. Connections take them in turn.
     pub(crate) users: &'a [HeaderMap],
+    /// The certificates of the platform's own CAs, as PEM.
+    pub(crate) authorities: &'a str,
     /// Requests a minute.
     pub(crate) rate: u32,
     pub(crate) connections: u32,
@@ -109,10 +116,10 @@ impl Load<'_> {
 
         // Each connection is an open file.
         environment::allow_most_open_files().or_exit(Exit::Internal)?;
-        let mut connections = Vec::new();
+        let (trusted, mut connections) = (self.trusted(), Vec::new());
         for index in 0..self.connections {
             connections.push(Connection {
-                client: self.client(index as usize)?,
+                client: self.client(index as usize, trusted.as_ref())?,
                 mix: Arc::clone(&mix),
                 first: index as usize * requests as usize,
                 start_s: ramp_s * f64::from(index) / all,
@@ -128,7 +135,29 @@ impl Load<'_> {
         Ok(sum_up(samples, self.connections.saturating_mul(requests), ramp_s, self.seconds.into()))
     }
 
-    fn client(&self, index: usize) -> Result<reqwest::Client, CommandError> {
+    /// Returns the CAs of this machine and of the platform. Returns none if no request says more
+    /// than its path, so that a certificate from a staging CA will do.
+    fn trusted(&self) -> Option<ClientConfig> {
+        if self.users.is_empty() && self.requests.iter().all(|it| it.body.is_empty()) {
+            return None;
+        }
+
+        let mut roots = RootCertStore::empty();
+        roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+        roots.add_parsable_certificates(
+            CertificateDer::pem_slice_iter(self.authorities.as_bytes()).flatten(),
+        );
+        let mut config = tls::client().with_root_certificates(roots).with_no_client_auth();
+        // Connections share these settings, but each is another visitor.
+        config.resumption = Resumption::disabled();
+        Some(config)
+    }
+
+    fn client(
+        &self,
+        index: usize,
+        trusted: Option<&ClientConfig>,
+    ) -> Result<reqwest::Client, CommandError> {
         let sites = self.addresses.len();
         let address = SocketAddr::from((self.addresses[index % sites], 443));
         // Each source sends to all sites, which count its requests separately.
@@ -140,9 +169,11 @@ impl Load<'_> {
             index.checked_rem(self.users.len()).map_or_default(|it| self.users[it].clone()),
         );
 
-        // The drill does not test the certificate, and one from a staging CA is not trusted.
-        let client = reqwest::Client::builder()
-            .tls_danger_accept_invalid_certs(true)
+        let client = match trusted {
+            Some(config) => reqwest::Client::builder().tls_backend_preconfigured(config.clone()),
+            None => reqwest::Client::builder().tls_danger_accept_invalid_certs(true),
+        };
+        let client = client
             .http1_only()
             .no_proxy()
             .redirect(reqwest::redirect::Policy::none())
@@ -218,7 +249,42 @@ fn sum_up(mut samples: Vec<Sample>, sent: u32, ramp_s: f64, seconds: f64) -> Ans
 
 #[cfg(test)]
 mod tests {
+    use rustls::pki_types::PrivateKeyDer;
+    use tokio::net::TcpListener;
+
     use super::*;
+
+    #[tokio::test]
+    async fn a_cookie_goes_only_to_a_server_with_a_trusted_certificate() {
+        tls::install_provider();
+        let own = rcgen::generate_simple_self_signed(["shop.test".to_owned()]).unwrap();
+        let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
+        let chain = vec![own.cert.der().clone()];
+        let server = tls::server().with_no_client_auth().with_single_cert(chain, key).unwrap();
+        let server = tokio_rustls::TlsAcceptor::from(Arc::new(server));
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let url = format!("https://shop.test:{}", listener.local_addr().unwrap().port());
+
+        let (user, pem) = ([HeaderMap::new()], own.cert.pem());
+        for (users, authorities, connects) in
+            [(&user[..], "", false), (&user[..], &pem, true), (&[], "", true)]
+        {
+            let load = Load {
+                addresses: &[Ipv4Addr::LOCALHOST],
+                sources: &[],
+                host: "shop.test",
+                requests: &[],
+                users,
+                authorities,
+                rate: 1,
+                connections: 1,
+                seconds: 1,
+            };
+            let request = load.client(0, load.trusted().as_ref()).unwrap().get(&url).send();
+            let accept = async { server.accept(listener.accept().await.unwrap().0).await.is_ok() };
+            assert_eq!(tokio::join!(request, accept).1, connects);
+        }
+    }
 
     #[test]
     fn requests_that_never_ended_have_failed() {

@@ -36,7 +36,7 @@ pub(super) struct Report<'a> {
 
 impl Report<'_> {
     /// TCP hangs on a link that drops large packets, so that is no better than a silent one.
-    fn quality(&self) -> Link {
+    pub(super) fn quality(&self) -> Link {
         if self.drops_large { Link::Silent } else { self.link }
     }
 }
@@ -144,6 +144,11 @@ impl Blame {
 
     pub(super) fn current(&self) -> BTreeSet<NodeName> {
         self.nodes(|record| record.latest_ms() > 0 && self.now_ms < record.last_ms + FORGIVE_MS)
+    }
+
+    /// Returns the nodes to which the links have pointed without a break for this long, until now.
+    pub(super) fn unbroken(&self, length_ms: u64) -> BTreeSet<NodeName> {
+        self.nodes(|record| record.latest_ms() >= length_ms && record.last_ms == self.now_ms)
     }
 
     /// Returns the nodes to which the links have pointed for this long in total.

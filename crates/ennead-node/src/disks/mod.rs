@@ -11,6 +11,7 @@ mod fscrypt;
 mod mount;
 mod relocate;
 mod scratch;
+mod serial;
 mod users;
 mod volume;
 
@@ -25,6 +26,7 @@ use ennead_host::{Command, Host, HostError, files};
 
 pub(crate) use self::encrypted::EncryptedDir;
 pub use self::scratch::{close_scratch, open_scratch};
+pub(crate) use self::serial::own_device;
 pub(crate) use self::volume::{allow_encryption, device_path, grow_file_system, space};
 use crate::problem::Problem;
 
@@ -250,6 +252,14 @@ pub(crate) fn read_json<T: serde::de::DeserializeOwned>(path: &str) -> Result<Op
 /// Describes a failed system call, such as "cannot inspect /mnt: permission denied".
 fn cannot(verb: &str, path: &Utf8Path, error: impl Into<std::io::Error>) -> Problem {
     Problem::new(format!("cannot {verb} {path}: {}", error.into()))
+}
+
+/// Returns the device of the volume with this ID in the cloud.
+///
+/// # Errors
+/// It is not attached, or its link leads to another device.
+pub fn volume_device(id: &str) -> Result<String, DisksError> {
+    Ok(own_device(id)?)
 }
 
 #[cfg(test)]

@@ -13,7 +13,7 @@ use rustix::io::Errno;
 
 use super::fscrypt::{self, Key, KeyId};
 use super::volume::{allow_encryption, device_of, device_path, grow_file_system};
-use super::{DISK, DisksError, cannot, read_json, run};
+use super::{DISK, DisksError, cannot, own_device, read_json, run};
 use crate::problem::Problem;
 
 /// Below `/run`, where no alert watches it: a restore is meant to fill it.
@@ -79,10 +79,10 @@ async fn open(host: &dyn Host, dir: &Utf8Path) -> Result<(), Problem> {
 }
 
 async fn mount_volume(host: &dyn Host, volume: &ScratchVolume) -> Result<(), Problem> {
-    let device = device_path(&volume.id);
-    if !files::exists(device.as_str().into())? {
+    if !files::exists(device_path(&volume.id).as_str().into())? {
         return Err(Problem::new("the scratch volume is not attached: `ennead up` attaches it"));
     }
+    let device = own_device(&volume.id)?;
 
     if !is_mount_point(host, VOLUME).await? {
         files::make_private_directory(VOLUME.into())?;

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt as _;
 use camino::Utf8Path;
 use ennead_host::{Host, files};
 
-use super::{Disks, VOLUME, cannot, run};
+use super::{Disks, VOLUME, cannot, own_device, run};
 use crate::problem::Problem;
 
 const DEVICES: &str = "/dev/disk/by-id";
@@ -44,7 +44,7 @@ impl Disks<'_> {
         ids.retain(|id| self.settings.volume_id.as_ref().is_none_or(|wanted| wanted == id));
 
         match ids.as_slice() {
-            [id] => Ok(device_path(id)),
+            [id] => own_device(id),
             _ => Err(Problem::new(format!(
                 "the database needs its volume, but {} are attached: `ennead up` attaches it",
                 ids.len()

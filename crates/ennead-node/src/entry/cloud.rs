@@ -44,6 +44,13 @@ impl<'a> Cloud<'a> {
         }
     }
 
+    /// Returns whether a server is known to be switched off. A proxy does not tell.
+    pub(super) async fn is_off(&self, server: u64) -> Result<bool, String> {
+        let Self::Direct(client) = self else { return Ok(false) };
+        let server = client.server(server).await.map_err(|error| chain(&error))?;
+        Ok(server.status == "off")
+    }
+
     /// Assigns a floating IP to a server; returns false if it was already assigned to it. Through
     /// another load balancer, it can only be assigned to this node's own server.
     pub(super) async fn take(&self, address: u64, server: u64) -> Result<bool, String> {

@@ -14,6 +14,7 @@ use futures::future::join_all;
 
 use super::cloud::Cloud;
 use super::config::{Address, Config};
+use super::deafness::may_take;
 use super::health::Health;
 use super::probe::answers;
 use super::standby::Zone;
@@ -161,6 +162,7 @@ async fn check_addresses(
         // Keepalived has already checked the master's HAProxy.
         if should_take(is_master, holder)
             && (is_master || answers(world, Ipv4Addr::LOCALHOST).await)
+            && may_take(world, config, &cloud, address).await?
         {
             take(world, config, &cloud, address).await?;
         }

@@ -22,6 +22,7 @@ mod acme;
 mod certificate;
 mod challenge;
 mod cloud;
+mod deafness;
 mod dns_failover;
 mod fitness;
 mod floating_ip_sites;

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use ennead_guard::detect::Reach;
 use ennead_guard::disk_stall::Wal;
+use ennead_guard::may_fence::ClusterSnapshot;
 use ennead_guard::message::Command;
 use ennead_guard::status::Status;
 use ennead_guard::votes::Vote;
@@ -70,10 +71,12 @@ impl Daemon {
         let is_heard = heartbeats.is_heard_by_all_guards(now_ms);
         let has_stalled_disk = !heartbeats.stalled_disks(now_ms).is_empty();
         drop(heartbeats);
+        let is_stalled = self.latest.as_ref().is_some_and(|it| it.seen.is_stalled);
+        let is_cut_off = self.latest.as_ref().is_some_and(|it| self.is_cut_off(&it.seen));
 
         self.step(Event::Heard { unheard, is_heard });
-        // No watch reports whether the WAL still moves.
-        if has_stalled_disk {
+        // No watch reports whether the WAL still moves, or how long the primary has been cut off.
+        if has_stalled_disk || is_cut_off != is_stalled {
             self.step(Event::Changed);
         }
         self.step(Event::Tick);
@@ -131,7 +134,15 @@ impl Daemon {
         self.maintain_lease();
     }
 
-    /// Returns whether this is the primary, and counts as dead because of its disk.
+    /// Returns whether the primary should have handed over by now. Patroni may refuse that while a
+    /// replica is out of reach, and a shutdown may wait for that replica.
+    fn is_cut_off(&self, seen: &ClusterSnapshot) -> bool {
+        let nodes =
+            self.tasks.heartbeats().cut_off(self.tasks.now_ms(), &self.tasks.config.observers);
+        seen.leader.as_ref().is_some_and(|primary| nodes.contains(&primary.member))
+    }
+
+    /// Returns whether this is the primary, and counts as dead because of its disk or its network.
     fn is_stalled(&self, node: &NodeName) -> bool {
         let Some(Reading { seen, .. }) = &self.latest else { return false };
         seen.is_stalled && seen.leader.as_ref().is_some_and(|primary| primary.member == *node)
@@ -241,8 +252,12 @@ impl Daemon {
         }
 
         let disks = self.tasks.heartbeats().stalled_disks(now_ms);
-        reading.seen.is_stalled =
-            self.wal.is_primary_stalled(now_ms, reading.wal, &reading.seen, &disks);
+        let has_stalled = self.wal.is_primary_stalled(now_ms, reading.wal, &reading.seen, &disks);
+        let is_cut_off = self.is_cut_off(&reading.seen);
+        if is_cut_off && self.latest.as_ref().is_some_and(|it| !it.seen.is_stalled) {
+            tracing::warn!("the primary is cut off and has not handed over, so it counts as dead");
+        }
+        reading.seen.is_stalled = has_stalled || is_cut_off;
 
         let seen = Some(Box::new(reading.seen.clone()));
         self.election.seen(now_ms, reading.revision, reading.elected);

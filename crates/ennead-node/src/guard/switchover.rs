@@ -4,12 +4,14 @@
 //! The request is repeated after the fault has paused, so a network that keeps failing and
 //! recovering loses the primary in its first good moment.
 //!
-//! A flood of the public link looks the same, and may follow the primary. So nothing is switched
-//! off, and the primary moves once: the next time needs ten minutes without a bad network on it.
+//! A flood of the public link looks the same, and may follow the primary. So the primary moves
+//! once: the next time needs ten minutes without a bad network on it. Only a primary that stays
+//! although it is cut off inside its site is fenced: see `daemon.rs`.
 //!
 //! Source: Patroni 4.0, `ha.py`, `process_manual_failover_from_leader`. The primary checks that a
 //! synchronous replica is ready before it stops, and otherwise only drops the request.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +26,8 @@ const INTERVAL: Duration = Duration::from_secs(2);
 /// Looks in a row at which the primary's disk must be full. If all disks fill alike, the replicas
 /// have said so by then.
 const FULL_LOOKS: u32 = 7;
+/// Looks after which a replica with a bad network is a better primary than one with a full disk.
+const DESPERATE_LOOKS: u32 = 60;
 /// How long clients wait for Patroni to handle a request.
 const HANDLED_MAX: Duration = Duration::from_secs(14);
 const HANDLED_PAUSE: Duration = Duration::from_millis(250);
@@ -52,27 +56,35 @@ pub(super) async fn watch(tasks: Arc<Tasks>) {
 }
 
 async fn watch_disk(tasks: &Tasks) {
-    let mut looks = 0;
+    let mut looks: BTreeMap<NodeName, u32> = BTreeMap::new();
     let mut attempts = Attempts::default();
     loop {
         pause_for(INTERVAL).await;
         let with = |room| tasks.heartbeats().with_room(tasks.now_ms(), room);
         let (full, plenty) = (with(Room::Full), with(Room::Plenty));
-        looks = if full.is_empty() { 0 } else { looks + 1 };
-        if looks < FULL_LOOKS {
-            continue;
+        looks.retain(|node, _| full.contains(node));
+        for node in full {
+            *looks.entry(node).or_default() += 1;
         }
         // A replica's disk may stay full for long, and etcd is not asked more often for that.
-        looks = 0;
+        if !looks.values().any(|count| count.is_multiple_of(FULL_LOOKS)) {
+            continue;
+        }
 
         let Ok(reading) = tasks.store.read_cluster().await else { continue };
         let seen = reading.seen;
         let Some(primary) = seen.leader.map(|holder| holder.member) else { continue };
+        let full_looks = looks.get(&primary).copied().unwrap_or(0);
+
         // Patroni may choose any of them.
-        let ready = seen.sync.standbys.intersection(&seen.streaming).count();
-        let can_move = ready > seen.sync.quorum as usize && seen.sync.standbys.is_subset(&plenty);
+        let standbys = &seen.sync.standbys;
+        let ready = standbys.intersection(&seen.streaming).count();
+        let are_reliable = standbys.is_disjoint(&tasks.heartbeats().bad_networks());
+        let can_move = ready > seen.sync.quorum as usize
+            && standbys.is_subset(&plenty)
+            && (are_reliable || full_looks >= DESPERATE_LOOKS);
         let may_move = can_move && !seen.paused && !seen.maintenance;
-        if full.contains(&primary) && may_move && !has_moved(&tasks.store, &primary).await {
+        if full_looks >= FULL_LOOKS && may_move && !has_moved(&tasks.store, &primary).await {
             ask(tasks, &primary, Reason::FullDisk, &mut attempts).await;
         }
     }

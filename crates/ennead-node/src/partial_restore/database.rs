@@ -52,7 +52,8 @@ pub(super) async fn restore(
     let exists = ask(&Request::exists(name.clone())).await?;
     let replaced = keep_as.clone().filter(|_| exists);
     let (restored, owner) = (unfinished.clone(), blueprint.owner.clone());
-    let swap = Swap { restored, name: name.clone(), keep_as: replaced.clone(), owner };
+    let defaults = blueprint.defaults.clone();
+    let swap = Swap { restored, name: name.clone(), keep_as: replaced.clone(), owner, defaults };
     let slots = ask(&Request::swap_restored(swap)).await.map_err(|it| it.hint(ALL_OR_NOTHING))?;
 
     let mut done = Done { gaps, database: Some(name.clone()), replaced, ..Done::default() };

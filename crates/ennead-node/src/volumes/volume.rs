@@ -24,7 +24,9 @@ use rustix::fs::{Mode, OFlags, StatVfsMountFlags};
 
 use super::waiting::Waiting;
 use super::{Result, VolumeError, call, flush, host, read_json, read_secret};
-use crate::disks::{EncryptedDir, allow_encryption, device_path, grow_file_system, space};
+use crate::disks::{
+    EncryptedDir, allow_encryption, device_path, grow_file_system, own_device, space,
+};
 
 pub(super) const MOUNTS: &str = "/mnt/ennead-volumes";
 pub(super) const RUNTIME: &str = "/run/ennead-volumes";
@@ -229,7 +231,7 @@ impl<'a> Volume<'a> {
     pub(super) async fn open(&self) -> Result<()> {
         let host = host();
         if !self.is_mounted() {
-            let device = device_path(&self.settings.id);
+            let device = own_device(&self.settings.id)?;
             files::make_private_directory(&self.root)?;
             allow_encryption(&host, &device).await?;
             let options = format!("discard,nodev,nosuid,{}", sync_option(self.settings.sync));

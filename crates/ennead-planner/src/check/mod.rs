@@ -4,7 +4,7 @@
 //! ([`placement`]), quorums ([`quorum`]), failover of entries ([`entries`]), the platform's
 //! promises ([`promises`]), its cost ([`crate::cost`]), the exposure of SSH ([`exposure`]),
 //! leftovers of the lab ([`production`]), server sizes ([`capacity`]), the sites' [`distance`],
-//! [`supabase`]'s services, [`mail`], and each component's check of its own options.
+//! [`risks`], [`supabase`]'s services, [`mail`], and each component's check of its own options.
 
 mod capacity;
 mod distance;
@@ -15,14 +15,17 @@ mod placement;
 mod production;
 mod promises;
 mod quorum;
+mod risks;
 mod supabase;
 
 use std::cmp::Reverse;
 
 use ennead_components::ALL;
 use ennead_model::{Catalogue, Finding, Severity};
-use ennead_spec::{Parsed, Places, Spec};
+use ennead_spec::{Parsed, Places, Risk, Spec};
 
+pub use self::risks::unaccepted_risks;
+pub use self::supabase::unsafe_sign_in;
 use crate::cost::{PriceList, check_budget};
 
 /// Codes of the findings that only say that something has no second copy.
@@ -67,7 +70,10 @@ pub fn check_spec(spec: &Spec, places: &Places) -> Vec<Finding> {
     findings.extend(production::check_production(spec));
     findings.extend(capacity::check_room(&context));
     findings.extend(mail::check_mail(spec));
-    findings.extend(supabase::check_supabase(&spec.fleet));
+    findings.extend(supabase::check_supabase(spec));
+    if !spec.cloud.is_lab() {
+        findings.extend(unaccepted_risks(spec));
+    }
     findings.extend(ALL.iter().flat_map(|component| component.check(&context)));
 
     // Without the key, the operator may not have thought about failures yet.
@@ -95,6 +101,14 @@ fn sum_up_single_copies(findings: &mut Vec<Finding>) {
 /// Returns whether any finding is an error, which forbids planning.
 pub fn has_errors(findings: &[Finding]) -> bool {
     findings.iter().any(|finding| finding.severity == Severity::Error)
+}
+
+/// Returns whether a finding is an error that leaves no command a spec to work with. The others
+/// stop only the first `up` or a deploy: a platform that runs must stay open to repairs.
+pub fn must_stop_any_command(finding: &Finding) -> bool {
+    let is_risk = Risk::ALL.iter().any(|risk| risk.name() == finding.code);
+    let is_sign_in = supabase::SIGN_IN_CODES.contains(&finding.code.as_str());
+    finding.severity == Severity::Error && !is_risk && !is_sign_in
 }
 
 /// Sorts findings for display and removes duplicates.

@@ -3,7 +3,7 @@
 use ennead_components::backup::repositories;
 use ennead_model::entry::relative;
 use ennead_model::{Finding, components};
-use ennead_spec::Spec;
+use ennead_spec::{Drills, Spec};
 
 /// Domains that nobody can register. Source: RFC 2606.
 const RESERVED: [&str; 7] =
@@ -18,9 +18,9 @@ pub(super) fn check_production(spec: &Spec) -> Vec<Finding> {
     }
 
     findings.extend(example_names(spec));
-    if spec.drills {
+    if spec.drills == Drills::Anywhere {
         let message = "drills may cut power to these servers";
-        let hint = "set drills = false before the platform has users";
+        let hint = "set drills = \"lab\" before the platform has users";
         findings.push(Finding::warning("drills-allowed", "platform.drills", message).hint(hint));
     }
 
@@ -46,15 +46,14 @@ fn no_backups(spec: &Spec) -> Option<Finding> {
     has_none.then(|| finding("no-backups", "components.backup", message).hint(hint))
 }
 
-/// Returns a warning if alerts reach nobody; in a lab, a note.
+/// Returns a note if a lab's alerts reach nobody. Elsewhere, that is a risk.
 fn no_receiver(spec: &Spec) -> Option<Finding> {
-    spec.fleet.running(components::PROMETHEUS).next()?;
+    spec.fleet.running(components::PROMETHEUS).next().filter(|_| spec.cloud.is_lab())?;
 
-    let finding = if spec.cloud.is_lab() { Finding::note } else { Finding::warning };
     let message = "nobody is notified of alerts";
     let hint = "set `email`, `slack`, `webhooks` or `pagerduty`; until then, only `ennead alerts` shows alerts";
     let has_none = !spec.options.prometheus.has_receiver();
-    has_none.then(|| finding("alerts-unheard", "components.prometheus", message).hint(hint))
+    has_none.then(|| Finding::note("alerts-unheard", "components.prometheus", message).hint(hint))
 }
 
 /// Returns an error for each public name, and for the ACME contact, in a reserved domain.
@@ -116,7 +115,8 @@ mod tests {
         let in_lab = [preset("compact").unwrap().text, route].concat();
         assert_eq!(findings_of(&in_lab), Vec::<String>::new());
 
-        let real = in_lab.replace("= \"lab\"", "= \"https://api.hetzner.cloud/v1\"");
+        let real = in_lab.replace("drills = \"lab\"", "drills = true");
+        let real = real.replace("= \"lab\"", "= \"https://api.hetzner.cloud/v1\"");
         let expected = [
             "example-domain entries.public.dns",
             "example-domain routes.www.host",

@@ -8,7 +8,7 @@
 use ennead_components::backup::restore::cluster::{Restore, UNIT, goal};
 use ennead_components::backup::wal::archive::Target;
 use ennead_components::backup::{Store, repositories};
-use ennead_components::postgres::{HandOver, Late};
+use ennead_components::postgres::{Alone, HandOver, Late};
 use ennead_components::{
     ALL, ComponentAction as _, Context, InstanceStatus as _, Subject, backup, etcd, postgres,
 };
@@ -170,19 +170,39 @@ pub fn promote_plan(input: &PlanInput<'_>, node: &NodeName) -> Plan {
     steps.plan()
 }
 
+/// Lets a primary whose commits wait for a replica go on without one.
+pub fn write_alone_plan(input: &PlanInput<'_>) -> Plan {
+    let fleet = current_fleet(input, ALL);
+    let mut steps = Steps::new(input, &fleet);
+    let Some(primary) = require_primary(&mut steps) else { return steps.plan() };
+
+    let instance = input.inventory.observation(primary.name.as_str(), components::POSTGRES);
+    let status = instance.and_then(|it| postgres::Status::of(it).into_known());
+    if status.is_some_and(|it| it.alone == Some(Alone::Waits)) {
+        "until a replica is back, only its disk has the last writes".clone_into(&mut steps.why);
+        steps.run(primary, &postgres::Action::WriteAlone);
+    }
+    steps.plan()
+}
+
+fn require_primary<'a>(steps: &mut Steps<'a>) -> Option<&'a Node> {
+    let Context { fleet, inventory, .. } = steps.context;
+    let primary =
+        fleet.running(components::POSTGRES).find(|it| steps.leads(components::POSTGRES, it));
+    if primary.is_none() {
+        match Late::find(fleet, inventory) {
+            Some(late) => refuse(steps, "postgres", &late.to_string(), Late::HINT),
+            None => refuse(steps, "postgres", "it has no primary", "see `ennead status`"),
+        }
+    }
+    primary
+}
+
 /// Moves the primary to a replica: to `to`, or else to the one that Patroni chooses.
 pub fn switchover_plan(input: &PlanInput<'_>, to: Option<&NodeName>) -> Plan {
     let fleet = current_fleet(input, ALL);
     let mut steps = Steps::new(input, &fleet);
-    let Some(primary) =
-        fleet.running(components::POSTGRES).find(|it| steps.leads(components::POSTGRES, it))
-    else {
-        match Late::find(&fleet, input.inventory) {
-            Some(late) => refuse(&mut steps, "postgres", &late.to_string(), Late::HINT),
-            None => refuse(&mut steps, "postgres", "it has no primary", "see `ennead status`"),
-        }
-        return steps.plan();
-    };
+    let Some(primary) = require_primary(&mut steps) else { return steps.plan() };
 
     if to == Some(&primary.name) {
         return steps.plan();

@@ -69,6 +69,7 @@ use nodes::Standing;
 pub use after_failure::{Failures, left_undone, repair_plan};
 pub use disaster_recovery::{
     promote_plan, recover_etcd_plan, restore_plan, restores, switchover_plan, until_it_leads,
+    write_alone_plan,
 };
 pub use doubt::is_only_doubt;
 pub use down::down_plan;
@@ -79,7 +80,7 @@ pub use render::render_plan;
 pub use retire_or_replace::{RETIREMENT, needs_stock, replace_plan, with_departing};
 pub use take_out::MAINTENANCE;
 pub use update_and_maintenance::{
-    UPDATE, maintenance_plan, node_by_node, resize_plan, update_plan,
+    UPDATE, maintenance_plan, node_by_node, reboot_plan, resize_plan, update_plan,
 };
 pub use upgrade::UPGRADE;
 pub use user_data::user_data;

@@ -129,6 +129,11 @@ pub fn update_plan(input: &PlanInput<'_>) -> Plan {
     one_by_one(input, Operation::Update)
 }
 
+/// Like [`update_plan`], but reboots every node. For drills.
+pub fn reboot_plan(input: &PlanInput<'_>) -> Plan {
+    one_by_one(input, Operation::Reboot)
+}
+
 /// Changes servers to the type in the spec. Each is off during the change.
 pub fn resize_plan(input: &PlanInput<'_>) -> Plan {
     one_by_one(input, Operation::Resize)
@@ -138,13 +143,15 @@ pub fn resize_plan(input: &PlanInput<'_>) -> Plan {
 #[derive(Clone, Copy)]
 enum Operation {
     Update,
+    /// An update with a reboot in any case. If it is interrupted, an update finishes it.
+    Reboot,
     Resize,
 }
 
 impl Operation {
     fn label(self) -> &'static str {
         match self {
-            Self::Update => UPDATE,
+            Self::Update | Self::Reboot => UPDATE,
             Self::Resize => RESIZE,
         }
     }
@@ -157,6 +164,7 @@ impl Operation {
     fn reason(self, inventory: &Inventory, node: &Node) -> Option<String> {
         let reason = match self {
             Self::Update => why_update(inventory, node),
+            Self::Reboot => Some("a drill reboots it".to_owned()),
             Self::Resize => why_resize(inventory, node),
         };
 
@@ -236,6 +244,10 @@ fn restart(steps: &mut Steps<'_>, node: &Node, operation: Operation, gates: Gate
         Operation::Update => {
             steps.run(node, &base::Action::InstallUpdates(Subject::of(node)));
             steps.run(node, &base::Action::RebootIfNeeded(Subject::of(node))).after(gates);
+        }
+        Operation::Reboot => {
+            steps.run(node, &base::Action::InstallUpdates(Subject::of(node)));
+            steps.run(node, &base::Action::Reboot(Subject::of(node))).after(gates);
         }
         Operation::Resize => {
             let action = CloudAction::SetServerType {

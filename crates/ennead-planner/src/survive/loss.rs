@@ -137,6 +137,21 @@ fn judge_balancers(layout: &Layout, side: Servers) -> Verdict {
 
 /// Determines what happens to the database.
 pub(super) fn judge(layout: &Layout, situation: Situation<'_>, database: Database) -> Fate {
+    let fate = find_primary(layout, situation, database);
+    if !fate.side.is_some_and(|side| is_alone(layout, side)) {
+        return fate;
+    }
+
+    let waits = Verdict { outcome: Outcome::ReadOnly, why: Reason::Alone, ..fate.writes };
+    Fate { writes: fate.writes.worse(waits), ..fate }
+}
+
+/// Returns whether a primary on this side would have to wait for a replica from elsewhere.
+pub(super) fn is_alone(layout: &Layout, side: Servers) -> bool {
+    layout.members.len() > 1 && layout.members.and(side).len() == 1
+}
+
+fn find_primary(layout: &Layout, situation: Situation<'_>, database: Database) -> Fate {
     let Database { primary, set, running } = database;
     let primary_side = situation.sides.iter().copied().find(|side| side.has(primary));
     let quorum_side = situation.sides.iter().copied().find(|side| layout.decides(*side));
@@ -276,8 +291,7 @@ fn stop(
     let (outcome, why) = if copies.is_empty() {
         (Outcome::Down, Reason::NoCopy)
     } else if !is_complete {
-        let up_to_s = times::SENDER_TIMEOUT_S.saturating_add(layout.settings.loop_wait_s);
-        (Outcome::DataLost { up_to_s }, Reason::Unproven(candidates, needed(layout, set)))
+        (Outcome::DataLost { up_to_s: None }, Reason::Unproven(candidates, needed(layout, set)))
     } else if quorum_side.is_some() {
         (Outcome::ReadOnly, Reason::CutOff)
     } else {

@@ -21,10 +21,11 @@ pub enum Outcome {
     ReadOnly,
     /// Somebody has to repair it. No data is lost.
     ByHand,
-    /// Somebody can repair it, but the last acknowledged commits may be lost.
+    /// Somebody can repair it, but the last writes may be lost.
     DataLost {
-        /// The lost commits cover at most this many seconds, if every replica was streaming.
-        up_to_s: u32,
+        /// The lost writes cover at most this many seconds. A replica that no commit waits for has
+        /// no such limit.
+        up_to_s: Option<u32>,
     },
     /// It stays down until the lost servers come back.
     Down,
@@ -45,7 +46,10 @@ impl std::fmt::Display for Outcome {
             Self::UpAfter { seconds } => write!(f, "up after {seconds} s"),
             Self::ReadOnly => f.write_str("read-only"),
             Self::ByHand => f.write_str("by hand"),
-            Self::DataLost { up_to_s } => write!(f, "by hand, up to {up_to_s} s lost"),
+            Self::DataLost { up_to_s: Some(seconds) } => {
+                write!(f, "by hand, up to {seconds} s lost")
+            }
+            Self::DataLost { up_to_s: None } => f.write_str("by hand, last writes lost"),
             Self::Down => f.write_str("down"),
         }
     }
@@ -68,6 +72,8 @@ pub enum Reason {
     Replicas(usize, usize),
     /// Commits wait until lost replicas are dropped. Then this many confirm them.
     Stalled(usize),
+    /// The primary has no replica, and never commits alone.
+    Alone,
     /// The primary continues although etcd has no majority.
     Failsafe,
     /// One of this many replicas takes over.
@@ -177,6 +183,11 @@ impl Verdict {
             Reason::Stalled(left) => {
                 format!("commits wait until lost replicas are dropped; then {left} confirm them")
             }
+            Reason::Alone => {
+                "no replica is left to confirm commits, so writes wait for one, or for \
+                              `ennead database write-alone`"
+                    .to_owned()
+            }
             Reason::Failsafe => "etcd has no majority, but the primary reaches every instance and \
                               stays (failsafe mode)"
                 .to_owned(),
@@ -239,6 +250,7 @@ impl Verdict {
             Reason::NoReplica { lack: Some(Lack::ControlPlane), .. } | Reason::DeadReplica(_) => {
                 "list kubernetes on enough nodes that most of them are left"
             }
+            Reason::Alone => "list postgres on another node",
             Reason::NoReplica { lack: Some(Lack::Registry), .. } => "list registry on another node",
             Reason::NoReplica { lack: Some(Lack::Room), .. } => {
                 "add a worker, or lower `memory_mib` or `cpu`"
@@ -318,9 +330,13 @@ impl Outcomes {
             Outcome::Up | Outcome::UpAfter { .. } => return None,
             Outcome::ReadOnly => format!("{service} would stop"),
             Outcome::ByHand => format!("you would have to recover {service} by hand"),
-            Outcome::DataLost { up_to_s } => format!(
-                "you would have to recover {service} by hand, and could lose {up_to_s} s of data"
-            ),
+            Outcome::DataLost { up_to_s } => {
+                let lost = up_to_s.map_or_else(
+                    || "the last commits".to_owned(),
+                    |seconds| format!("{seconds} s of data"),
+                );
+                format!("you would have to recover {service} by hand, and could lose {lost}")
+            }
             Outcome::Down => format!("{service} would be down"),
         };
 

@@ -10,6 +10,7 @@ use super::layout::Layout;
 use super::matrix::{Matrix, matrix};
 use super::outcome::Outcome;
 use super::promises::{Kept, judge_all};
+use super::services::PlacedService;
 use super::times::{Formula, explain};
 
 /// The outcome for one service in one case.
@@ -34,6 +35,8 @@ pub struct Survival {
     pub larger_site: Option<SiteName>,
     /// How the times are calculated.
     pub times: Vec<Formula>,
+    /// Whether there is a cache, which can lose its last writes in any failover.
+    pub has_cache: bool,
     /// The persistent volumes, each with the seconds of unsynced writes that a power cut may lose.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub unsynced_s: BTreeMap<VolumeName, u32>,
@@ -52,6 +55,7 @@ pub fn survive(layout: &Layout) -> Survival {
             .into_iter()
             .chain(entries::explain(layout))
             .collect(),
+        has_cache: layout.services.iter().any(PlacedService::is_cache),
         unsynced_s: layout.unsynced_s.clone(),
     }
 }

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::entries;
 use super::layout::Layout;
-use super::loss::{Database, Situation, judge, lose, worst};
+use super::loss::{Database, Situation, is_alone, judge, lose, worst};
 use super::outcome::{Outcome, Outcomes, Reason, Verdict};
 use super::services;
 use super::set::Servers;
@@ -53,8 +53,12 @@ fn settle(layout: &Layout, situation: Situation<'_>, before: Database) -> Vec<Da
     let fate = judge(layout, situation, before);
     let Some(side) = fate.side else { return vec![Database { running: false, ..before }] };
 
-    // Without a majority in etcd, the set of confirming replicas cannot change.
-    let set = if layout.decides(side) { layout.members.and(side) } else { before.set };
+    // The set of confirming replicas changes only with a majority in etcd, and never to none.
+    let set = if layout.decides(side) && !is_alone(layout, side) {
+        layout.members.and(side)
+    } else {
+        before.set
+    };
     let next = |primary| Database { primary, set, running: true };
     fate.primaries.iter().map(next).collect()
 }

@@ -143,7 +143,7 @@ fn judge_service(layout: &Layout, at: usize, service: &PlacedService, side: Serv
     let outcome = match (service.needs, left) {
         _ if left == all => Outcome::Up,
         (Needs::Volumes { backups, .. }, 0) if !backups.and(side).is_empty() => {
-            Outcome::DataLost { up_to_s: VOLUME_BACKUP_S }
+            Outcome::DataLost { up_to_s: Some(VOLUME_BACKUP_S) }
         }
         (_, 0) => Outcome::Down,
         (Needs::Volumes { watchers, movers, .. }, _)

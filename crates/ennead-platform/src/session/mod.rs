@@ -404,6 +404,10 @@ impl Session {
         self.lab.is_some()
     }
 
+    pub fn allows_drills(&self) -> bool {
+        self.spec.drills.are_allowed(self.is_lab())
+    }
+
     /// Returns the client that injects faults, if the cloud is a lab.
     pub fn lab(&self) -> Option<&LabClient> {
         self.lab.as_ref()

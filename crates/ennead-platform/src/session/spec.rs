@@ -4,7 +4,7 @@ use camino::{Utf8Path, Utf8PathBuf};
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{Run, environment, files};
 use ennead_model::{Finding, Severity, sha256_hex};
-use ennead_planner::check::{check, has_errors};
+use ennead_planner::check::{check, has_errors, must_stop_any_command};
 use ennead_spec::{CloudSpec, Project, Spec, TokenSource, parse_spec_with};
 use ennead_terminal::error::{CommandError, OrExit};
 use ennead_terminal::exit_code::Exit;
@@ -72,7 +72,7 @@ impl Checked {
 
     /// Like [`Self::accepted`], but also fails if an application's alert rules are wrong.
     pub(crate) fn accepted_with_rules(self) -> Result<(Spec, String), CommandError> {
-        let refused = self.has_errors();
+        let refused = self.findings.iter().any(must_stop_any_command);
         match self.spec {
             Some(spec) if !refused => Ok((spec, self.sha256)),
             _ => {

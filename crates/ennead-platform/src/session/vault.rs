@@ -187,6 +187,16 @@ impl Session {
         })
     }
 
+    /// Records in the vault that no replica has a former value of these passwords.
+    pub fn forget_former_values(&self, names: &[String]) -> Result<(), CommandError> {
+        self.operator_vault.clone().change(|vault, _| {
+            for name in names {
+                vault.forget_former_values(name, &self.vault);
+            }
+            Ok(())
+        })
+    }
+
     /// Starts the next phase of replacing the CA, if the last one is complete.
     pub fn advance_trust(&self, inventory: &Inventory) -> Result<TrustPhase, CommandError> {
         self.refuse_trial()?;

@@ -301,6 +301,11 @@ pub(crate) enum NodeAuditCommand {
 /// What a node does with its disks.
 #[derive(Debug, Clone, Subcommand)]
 pub(crate) enum NodeDisksCommand {
+    /// Print a volume's device, if that has the volume's serial number
+    Device {
+        /// The volume's ID in the cloud
+        id: String,
+    },
     /// Mount and grow the volume, and create or unlock the encrypted directories with the recovery
     /// key on standard input
     Prepare,

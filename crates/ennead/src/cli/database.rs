@@ -52,6 +52,12 @@ pub(crate) enum DatabaseCommand {
     },
     /// Force a replica to become the primary after the others are permanently lost
     Promote(SurvivorArgs),
+    /// Let a primary that has no replica accept writes, until one is back
+    WriteAlone {
+        /// Do not ask
+        #[arg(long)]
+        yes: bool,
+    },
 }
 
 /// Arguments of `database queries`.

@@ -14,6 +14,16 @@ use ennead_model::{AppName, NodeName, SiteName};
 
 use super::new_project::NewProjectArgs;
 
+/// Arguments of `drill`.
+#[derive(Debug, Args)]
+pub(crate) struct DrillArgs {
+    /// Do not ask
+    #[arg(long, global = true)]
+    pub(crate) yes: bool,
+    #[command(subcommand)]
+    pub(crate) command: DrillCommand,
+}
+
 /// What to rehearse.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DrillCommand {
@@ -114,9 +124,6 @@ pub(crate) struct AllArgs {
     /// Only list the cases
     #[arg(long)]
     pub(crate) dry_run: bool,
-    /// Do not ask
-    #[arg(long)]
-    pub(crate) yes: bool,
     /// Run only the cases whose names begin like this
     #[arg(long, value_name = "CASE", value_delimiter = ',')]
     pub(crate) only: Vec<String>,
@@ -343,7 +350,9 @@ mod tests {
     fn repeated(words: &str) -> Result<String, clap::error::ErrorKind> {
         let cli = Cli::try_parse_from(format!("ennead drill {words}").split(' '));
         match cli.map_err(|error| error.kind())?.command {
-            Command::Drill(drill) => Ok(drill.asked().map_or_default(|(it, _)| it.repeat())),
+            Command::Drill(drill) => {
+                Ok(drill.command.asked().map_or_default(|(it, _)| it.repeat()))
+            }
             other => panic!("{other:?}"),
         }
     }

@@ -37,7 +37,7 @@ use crate::cli::alerts::AlertsArgs;
 use crate::cli::apps::{AppCommand, DeployArgs, SupabaseCommand};
 use crate::cli::audit::AuditCommand;
 use crate::cli::backup::{BackupCommand, RestoreArgs};
-use crate::cli::drill::DrillCommand;
+use crate::cli::drill::DrillArgs;
 use crate::cli::logs::LogsArgs;
 use crate::cli::nodes::NodeCommand;
 use crate::cli::people::PeopleCommand;
@@ -174,8 +174,7 @@ pub(crate) enum Command {
     #[command(subcommand)]
     Cert(CertsCommand),
     /// Rehearse failures and measure what clients notice
-    #[command(subcommand)]
-    Drill(DrillCommand),
+    Drill(DrillArgs),
     /// Create, list and test backups of databases and volumes
     #[command(subcommand)]
     Backup(BackupCommand),

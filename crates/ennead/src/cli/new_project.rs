@@ -21,9 +21,6 @@ pub(crate) struct NewProjectArgs {
     /// Spec whose bucket for backups and receivers of alerts are tried too, with its secrets
     #[arg(long, value_name = "SPEC")]
     pub(crate) like: Option<Utf8PathBuf>,
-    /// Do not ask for confirmation
-    #[arg(long)]
-    pub(crate) yes: bool,
 }
 
 fn plain(text: &str) -> Result<String, &'static str> {

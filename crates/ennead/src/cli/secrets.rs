@@ -18,6 +18,9 @@ pub(crate) enum SecretsCommand {
     Set {
         /// Name of the secret
         name: String,
+        /// Set it to the empty text, and read nothing
+        #[arg(long)]
+        empty: bool,
     },
     /// Delete a secret that the spec no longer uses
     Remove {

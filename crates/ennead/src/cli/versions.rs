@@ -90,7 +90,9 @@ fn of_database(command: &DatabaseCommand) -> VersionRule {
         | DatabaseCommand::Queries(_)
         | DatabaseCommand::Export { .. }
         | DatabaseCommand::Tunnel { .. } => Any,
-        DatabaseCommand::Switchover { .. } | DatabaseCommand::Promote(_) => Emergency,
+        DatabaseCommand::Switchover { .. }
+        | DatabaseCommand::Promote(_)
+        | DatabaseCommand::WriteAlone { .. } => Emergency,
         DatabaseCommand::Create { .. }
         | DatabaseCommand::Import(_)
         | DatabaseCommand::Drop { .. } => Same,

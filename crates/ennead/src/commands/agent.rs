@@ -198,6 +198,9 @@ async fn run_disks(command: &NodeDisksCommand) -> Result<Exit, CommandError> {
         NodeDisksCommand::CloseScratch { dir } => {
             disks::close_scratch(&host, dir).await.or_exit(Exit::ApplyFailed)?;
         }
+        NodeDisksCommand::Device { id } => {
+            ui::line(disks::volume_device(id).or_exit(Exit::ApplyFailed)?);
+        }
         NodeDisksCommand::Observe => {
             let observed = disks::observe(&host).await.or_exit(Exit::Internal)?;
             ui::line(serde_json::json!(observed).to_string());

@@ -39,6 +39,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     for app in &plan.apps {
         ui::line(format!("{} is deployed{}", app.name, address(&session, app)));
     }
+    Box::pin(ennead_deploy::old_passwords::revoke(global, &session, &plan)).await?;
     Ok(Exit::Done)
 }
 

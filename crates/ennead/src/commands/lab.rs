@@ -16,7 +16,7 @@ pub(crate) async fn run(global: &Global, command: LabCommand) -> Result<Exit, Co
         // If this is the half that runs through sudo, its caller builds them, without root.
         let is_for_caller = environment::read(CALLERS_ARTIFACTS).is_some();
         if matches!(command, LabCommand::Image { .. }) && !is_for_caller {
-            for artifact in [artifact::KUBE, artifact::LOGS] {
+            for artifact in artifact::PACKAGED {
                 artifacts::ensure(&artifact).await?;
             }
         }

@@ -86,7 +86,7 @@ async fn observe(
     loop {
         change(shown, |model| {
             model.platform = servers::from_spec(session.spec());
-            model.trial.is_allowed = session.spec().drills;
+            model.trial.is_allowed = session.allows_drills();
         });
         let changed = tokio::select! {
             changed = changed_spec(global, session.spec_sha256()) => changed,

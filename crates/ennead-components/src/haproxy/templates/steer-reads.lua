@@ -1,9 +1,11 @@
 -- Written by ennead. Keeps reads away from replicas that fail the check of the backend `fresh`, and spares Patroni
 -- the checks of unused ones.
--- `lua-load` names the backend for reads, the one that finds the primary, and perhaps a second one for reads.
-local reads, writes, more_reads = ...
+-- `lua-load` names the admin socket, the backend for reads, the one that finds the primary, and perhaps a second one for reads.
+local admin_socket, reads, writes, more_reads = ...
 -- Longer than a query can hold up the replay (`max_standby_streaming_delay`).
 local STALLED_S = 120
+-- `fresh` gets no traffic, so its weights are free to tell older processes which replicas are stalled.
+local STALLED_WEIGHT = "2"
 -- Rounds without a reader after which a replica counts as unused: enough for the checks to find a dead one.
 local UNUSED_ROUNDS = 10
 
@@ -28,6 +30,25 @@ local function pause_if_unused(name, is_fresh)
   if status == "UP" or status == "no check" then server:check_disable() else server:check_enable() end
 end
 
+local function cut_readers(name)
+  for _, backend in ipairs({ reads, more_reads }) do
+    local server = core.backends[backend].servers[name]
+    if server then server:shut_sess() end
+  end
+end
+
+-- Cuts the sessions that this process keeps after a reload, if the newest process finds their replica stalled.
+local function follow_successor()
+  local socket = core.tcp()
+  socket:settimeout(1)
+  local answer = socket:connect("unix@" .. admin_socket) and socket:send("show servers state fresh\n") and socket:receive("*a")
+  socket:close()
+
+  for name, weight in (answer or ""):gmatch("\n%d+ fresh %d+ (%S+) %S+ %d+ %d+ (%d+)") do
+    if weight == STALLED_WEIGHT then cut_readers(name) end
+  end
+end
+
 core.register_task(function()
   local fresh, positions, stalled_s = core.backends.fresh, {}, {}
   -- After a reload, the old process makes no checks, so every replica would seem stalled.
@@ -46,12 +67,17 @@ core.register_task(function()
       positions[name], stalled_s[name] = position, is_stalled and (stalled_s[name] or 0) + 1 or 0
 
       for _, backend in ipairs({ reads, more_reads }) do
-        local server = core.backends[backend].servers[name]
-        server:set_weight(is_behind and "0" or "1")
-        if stalled_s[name] >= STALLED_S then server:shut_sess() end
+        core.backends[backend].servers[name]:set_weight(is_behind and "0" or "1")
       end
+      judge:set_weight(stalled_s[name] >= STALLED_S and STALLED_WEIGHT or "1")
+      if stalled_s[name] >= STALLED_S then cut_readers(name) end
       pause_if_unused(name, check.status == "UP")
     end
+    core.msleep(1000)
+  end
+
+  while true do
+    follow_successor()
     core.msleep(1000)
   end
 end)

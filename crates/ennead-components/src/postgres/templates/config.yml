@@ -1,6 +1,8 @@
 # Written by ennead. Settings of the whole cluster are in etcd: `patronictl show-config`.
 scope: '{{ scope }}'
 name: '{{ name }}'
+# Asking a dead member occupies a thread until its timeout.
+thread_pool_size: 16
 
 restapi:
   listen: '{{ address }}:{{ rest_port }}'
@@ -8,6 +10,10 @@ restapi:
   certfile: '{{ patroni.cert_path() }}'
   keyfile: '{{ patroni.key_path() }}'
   cafile: '{{ ca }}'
+  # Each open connection occupies a thread. The timeouts are for a machine that is overloaded.
+  thread_pool_size: 32
+  handshake_timeout: 10
+  request_timeout: 15
   # Calls that change something need a certificate of the platform and the password.
   verify_client: optional
   authentication:

@@ -3,6 +3,9 @@
 mod choose;
 mod trials;
 
+use std::collections::BTreeMap;
+use std::sync::{Mutex, PoisonError};
+
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_deploy::routes::require_routes;
 use ennead_host::clock::now;
@@ -80,6 +83,18 @@ impl<'a> Agenda<'a> {
         })
     }
 
+    /// Returns the cases as a report has them before they run.
+    fn unproven_cases(&self) -> Vec<Case> {
+        let mut cases = Vec::new();
+        for (choice, is_wanted) in &self.choices {
+            let mut case = Case::new(choice.name.clone(), choice.title.clone());
+            let why = if *is_wanted { "the drill ended before it" } else { "`--only` left it out" };
+            case.leave_unproven(why);
+            cases.push(case);
+        }
+        cases
+    }
+
     fn coverage(&self, cases: &[Case]) -> Vec<Coverage> {
         let of_promise = |(promise, existing): &(Promise, usize)| {
             let mut coverage = Coverage {
@@ -111,7 +126,7 @@ pub async fn run(
     approve: impl FnOnce() -> Result<(), CommandError>,
 ) -> Result<(Evidence, Utf8PathBuf, Exit), CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session)?;
+    require_permission(&session).await?;
     session.find_nodes().await?;
     if agenda.app.is_some() {
         require_routes(&session).await?;
@@ -119,47 +134,68 @@ pub async fn run(
     approve()?;
 
     let cancel = cancelled_by_any_signal("all servers are switched on and connected first")?;
-    let trials =
-        Trials { global, session: &session, app: agenda.app, allowed_s: options.allowed_s, cancel };
-    let mut evidence =
-        Evidence { repeat, allowed_s: options.allowed_s, ..Evidence::of(&session, &ALL, now()) };
-    for (choice, is_wanted) in &agenda.choices {
-        let mut case = Case::new(choice.name.clone(), choice.title.clone());
-        case.leave_unproven(if *is_wanted {
-            "the drill ended before it"
-        } else {
-            "`--only` left it out"
-        });
-        evidence.cases.push(case);
-    }
+    let cases = agenda.unproven_cases();
+    let evidence = Evidence {
+        repeat,
+        allowed_s: options.allowed_s,
+        cases,
+        ..Evidence::of(&session, &ALL, now())
+    };
 
-    // Before anything breaks, because the directory may not be writable. After each case, so that
+    // Before anything breaks, because the directory may not be writable. Around each fault, so that
     // even a killed run leaves a report.
-    let write = |evidence: &mut Evidence| {
+    let evidence = Mutex::new(evidence);
+    let write = |change: &mut dyn FnMut(&mut Evidence)| {
+        let mut evidence = evidence.lock().unwrap_or_else(PoisonError::into_inner);
+        change(&mut evidence);
         evidence.promises = agenda.coverage(&evidence.cases);
         evidence.write(options.evidence).or_exit(Exit::Internal)
     };
-    let dir = write(&mut evidence)?;
+    let dir = write(&mut |_| {})?;
 
     let wanted = || agenda.choices.iter().enumerate().filter(|(_, (_, is_wanted))| *is_wanted);
-    let worst = |cases: &[Case]| wanted().map(|(index, _)| cases[index].ending).max();
+    let worst = || {
+        let evidence = evidence.lock().unwrap_or_else(PoisonError::into_inner);
+        wanted().map(|(index, _)| evidence.cases[index].ending).max()
+    };
     let all = async {
         for ((index, (choice, _)), number) in wanted().zip(1..) {
             say_with_time(&format!("case {number} of {}: {}", wanted().count(), choice.title));
-            let (case, may_go_on) = Box::pin(trials.take(choice, &mut evidence.versions)).await;
+            let note_broken = |broken: Option<String>| {
+                let reason = broken.map_or_default(|it| format!(", and {it}"));
+                let reasons = vec![format!("the drill ended during it{reason}")];
+                if let Err(error) = write(&mut |it| it.cases[index].reasons.clone_from(&reasons)) {
+                    tracing::warn!("the report is not up to date: {}", error.message);
+                }
+            };
+            let (app, allowed_s, cancel) = (agenda.app, options.allowed_s, cancel.clone());
+            let trials = Trials {
+                global,
+                session: &session,
+                app,
+                allowed_s,
+                cancel,
+                note_broken: &note_broken,
+            };
+
+            let mut versions = BTreeMap::new();
+            let (mut case, may_go_on) = Box::pin(trials.take(choice, &mut versions)).await;
             let reasons: String = case.reasons.iter().flat_map(|it| ["\n  ", it]).collect();
             say_with_time(&format!("{}: {}{reasons}", choice.name, case.ending.word()));
 
-            evidence.cases[index] = case;
-            write(&mut evidence)?;
+            write(&mut |it| {
+                it.versions.append(&mut versions);
+                std::mem::swap(&mut it.cases[index], &mut case);
+            })?;
             if !may_go_on || trials.cancel.is_cancelled() {
                 break;
             }
         }
-        Ok(worst(&evidence.cases) == Some(Ending::Passed))
+        Ok(worst() == Some(Ending::Passed))
     };
     let exit = audited(&session, &ALL, Box::pin(all)).await?;
 
-    let is_unproven = worst(&evidence.cases) == Some(Ending::NotProven);
+    let is_unproven = worst() == Some(Ending::NotProven);
+    let evidence = evidence.into_inner().unwrap_or_else(PoisonError::into_inner);
     Ok((evidence, dir, if is_unproven { Exit::Findings } else { exit }))
 }

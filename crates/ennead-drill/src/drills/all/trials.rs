@@ -5,9 +5,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use ennead_audit::unfinished_update;
-use ennead_host::Command;
 use ennead_model::{App, NodeName};
-use ennead_planner::plan::{node_by_node, update_plan};
+use ennead_planner::plan::{node_by_node, reboot_plan};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;
 use ennead_platform::{Global, operation};
@@ -39,6 +38,8 @@ pub(super) struct Trials<'a> {
     pub(super) app: Option<&'a App>,
     pub(super) allowed_s: Option<u32>,
     pub(super) cancel: CancellationToken,
+    /// Writes the report with what a killed run would leave broken; `None` once that is repaired.
+    pub(super) note_broken: &'a (dyn Fn(Option<String>) + Sync),
 }
 
 impl Trials<'_> {
@@ -186,8 +187,13 @@ impl Trials<'_> {
             return Ok(());
         }
         let tell = |progress: Progress| {
-            if progress.mark == Some(MarkKind::FaultAsked) {
-                note_the_fault();
+            match progress.mark {
+                Some(MarkKind::FaultAsked) => {
+                    (self.note_broken)(Some(left_by(fault, &progress.text)));
+                    note_the_fault();
+                }
+                Some(MarkKind::MendConfirmed) => (self.note_broken)(None),
+                _ => {}
             }
             say_with_time(&format!("  {}", progress.text));
         };
@@ -237,11 +243,7 @@ impl Trials<'_> {
             return Ok(());
         }
 
-        for node in session.pool().names() {
-            let needs_reboot = Command::new("touch").arg("/run/reboot-required");
-            session.pool().run(&node, &needs_reboot).await.or_exit(Exit::DrillFailed)?;
-        }
-        let plan = session.decide(&session.observe().await?, &[], update_plan);
+        let plan = session.decide(&session.observe().await?, &[], reboot_plan);
         operation::refuse_blocked(&plan)?;
 
         // The client's own node reboots too. So it writes elsewhere at first, and then on the node
@@ -269,6 +271,10 @@ impl Trials<'_> {
                         Some(lock) => lock,
                         None => session.lock(COMMAND, false).await?,
                     };
+                    let task = part.steps.iter().find_map(|it| it.task.as_ref());
+                    (self.note_broken)(task.map(|it| {
+                        format!("{} is out of use; `ennead node update` puts it back", it.node)
+                    }));
                     // An interrupt waits until this node is in use again.
                     operation::execute_until(
                         session,
@@ -278,6 +284,7 @@ impl Trials<'_> {
                         &CancellationToken::new(),
                     )
                     .await?;
+                    (self.note_broken)(None);
                     case.caused += 1;
                 }
                 self.unless_stopped(healthy(session)).await
@@ -291,9 +298,20 @@ impl Trials<'_> {
                 case.fail(reason);
             }
             rebooted.inspect_err(|_| {
-                say_with_time("`ennead node update` reboots the remaining nodes");
+                say_with_time("`ennead node update` puts a node that is left out of use back");
             })?;
         }
         Ok(())
+    }
+}
+
+/// Describes what a fault leaves broken, given the text of the step that caused it.
+fn left_by(fault: &Fault, step: &str) -> String {
+    let what = step.split_once(": ").map_or(step, |(_, what)| what);
+    match fault {
+        Fault::PowerLoss { .. } | Fault::SiteLoss { .. } => {
+            format!("these servers are off: {what}; `ennead up` switches them on")
+        }
+        _ => format!("its fault is not repaired: {what}; see `ennead status`"),
     }
 }

@@ -98,8 +98,9 @@ impl State {
                 machine.needs_reboot |= machine.updates;
                 std::mem::take(&mut machine.updates)
             }
-            base::Action::RebootIfNeeded(_) => {
-                let reboots = std::mem::take(&mut machine.needs_reboot);
+            base::Action::RebootIfNeeded(_) | base::Action::Reboot(_) => {
+                let is_forced = matches!(action, base::Action::Reboot(_));
+                let reboots = std::mem::take(&mut machine.needs_reboot) || is_forced;
                 if reboots {
                     self.note_reboot(node);
                 }

@@ -32,6 +32,8 @@ struct Member {
     reached_etcd_at: Duration,
     streamed_at: Duration,
     abstains_until: Duration,
+    /// Whether its shutdown hangs.
+    is_stopping: bool,
 }
 
 pub(super) struct Cluster {
@@ -44,6 +46,8 @@ pub(super) struct Cluster {
     pub(super) violations: Vec<String>,
     /// Whether the primary refuses every switchover, as if no replica answered.
     pub(super) drops_requests: bool,
+    /// Whether a primary that is asked to hand over stops taking writes, but never lets go.
+    pub(super) hangs_in_shutdown: bool,
     /// `/service/SCOPE/`
     prefix: String,
 }
@@ -59,6 +63,7 @@ impl Cluster {
             last_write: 0,
             violations: Vec::new(),
             drops_requests: false,
+            hangs_in_shutdown: false,
             prefix: format!("/service/{}/", layout.spec.fleet.platform),
         }
     }
@@ -103,9 +108,15 @@ impl State {
         self.database.sync.1.len().min(wanted as usize)
     }
 
+    /// In strict mode, a primary never commits alone.
+    fn replicas_min(&self) -> usize {
+        usize::from(self.database.members.len() > 1)
+    }
+
     /// Writes a row, and returns whether that was acknowledged in time.
     pub(super) fn commit(&mut self, primary: NodeId) -> bool {
-        if !self.is_primary(primary) || self.has(primary, Fault::StalledDisk) {
+        let is_stuck = self.has(primary, Fault::StalledDisk);
+        if !self.is_primary(primary) || is_stuck || self.member(primary).is_stopping {
             return false;
         }
         self.database.last_write += 1;
@@ -118,7 +129,7 @@ impl State {
                 confirmed += 1;
             }
         }
-        let is_acknowledged = confirmed >= self.confirmations();
+        let is_acknowledged = confirmed >= self.confirmations().max(self.replicas_min());
         if is_acknowledged {
             self.database.acknowledged.push(write);
         }
@@ -145,7 +156,7 @@ impl State {
             let (now, boot) = (self.now, self.nodes[node].boot);
             let member = self.member(node);
             if std::mem::replace(&mut member.boot, boot) != boot {
-                member.primary_since = None;
+                (member.primary_since, member.is_stopping) = (None, false);
             }
 
             // Patroni watches the lock, so it does not wait for its next round when that is free.
@@ -221,16 +232,22 @@ impl State {
         }
 
         replicas.retain(|it| self.is_streaming(*it));
-        if self.database.sync != (primary, replicas.clone()) {
+        if !replicas.is_empty() && self.database.sync != (primary, replicas.clone()) {
             self.write_sync(primary, replicas.clone());
         }
 
         let failover = self.key("failover");
         if self.etcd.get(&failover).is_some_and(|request| request != "{}") {
             self.etcd.put(&failover, "{}", None);
-            let has_successor =
-                replicas.iter().any(|it| self.is_prompt(primary, Way::Private(*it)));
-            if has_successor && !self.database.drops_requests {
+            // "Quorum requirement can not be reached": enough voters must answer for an election.
+            let mut voters = self.database.sync.1.clone();
+            let needed = voters.len() - self.confirmations() + 1;
+            voters.retain(|it| self.is_prompt(primary, Way::Private(*it)));
+            if voters.len() < needed || self.database.drops_requests {
+                self.note_of(primary, "refuses to hand over");
+            } else if self.database.hangs_in_shutdown {
+                self.member(primary).is_stopping = true;
+            } else {
                 self.demote(primary, "it was asked to hand over");
                 self.member(primary).abstains_until = self.now + ABSTENTION;
                 let leader = self.key("leader");

@@ -75,7 +75,7 @@ fn applications_are_never_better_off_than_their_database() {
 
     let (writes, apps) = (outcomes("database writes"), outcomes("it"));
     assert_eq!(apps[0], writes[0], "any server");
-    assert_eq!((writes[1], apps[1]), (Outcome::DataLost { up_to_s: 12 }, Outcome::ByHand));
+    assert_eq!((writes[1], apps[1]), (Outcome::DataLost { up_to_s: None }, Outcome::ByHand));
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn maintenance_of_the_only_worker_loses_nothing_of_its_volumes() {
     let needs = Needs::Volumes { watchers: others, movers: others, backups: others };
     layout.services = vec![service("it", &[3], needs)];
 
-    assert_eq!(after(&layout, &[3]), Outcome::DataLost { up_to_s: 3600 });
+    assert_eq!(after(&layout, &[3]), Outcome::DataLost { up_to_s: Some(3600) });
     assert_eq!(maintain(&layout, 3).services[0].outcome, Outcome::Down);
 }
 
@@ -94,10 +94,10 @@ fn a_shared_volume_loses_nothing_if_one_application_asks_for_that() {
     let apps = r#"
 [apps.one]
 image = "one"
-volumes = { plain = "/plain", shared = "/shared" }
+volumes = { plain = { path = "/plain", sync = false }, shared = { path = "/shared", sync = false } }
 [apps.two]
 image = "two"
-volumes = { shared = { path = "/shared", sync = true } }
+volumes = { shared = "/shared" }
 "#;
     let text = PRESETS.iter().find(|it| it.name == "starter").unwrap().text.to_owned() + apps;
     let spec = parse_spec(&text, Catalogue::embedded()).spec.unwrap();

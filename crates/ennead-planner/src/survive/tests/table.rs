@@ -46,7 +46,7 @@ fn the_plain_layout_does_not_survive_two_servers_or_its_larger_site() {
     // Two of three voters are lost.
     let two = lose(&layout, servers(&layout, &["crm-ctrl-ash-1", "crm-ctrl-ash-2"]));
     assert_eq!(two.coordination.outcome, Outcome::ByHand);
-    assert_eq!(two.writes.outcome, Outcome::DataLost { up_to_s: 12 });
+    assert_eq!(two.writes.outcome, Outcome::DataLost { up_to_s: None });
     assert!(lose(&layout, servers(&layout, &["crm-ctrl-ash-1", "crm-app-ash-1"])).keeps(&layout));
 }
 
@@ -63,7 +63,7 @@ fn the_default_keeps_every_commit_without_ashburn_only_with_three_confirmations(
     assert_eq!(broken(&layout), ["any-site", "site:ash"]);
 
     let ash = layout.sites.iter().find(|(site, _)| site.as_str() == "ash").unwrap().1;
-    assert_eq!(lose(&layout, ash).writes.outcome, Outcome::DataLost { up_to_s: 12 });
+    assert_eq!(lose(&layout, ash).writes.outcome, Outcome::DataLost { up_to_s: None });
     layout.synchronous = 3;
     assert_eq!(lose(&layout, ash).writes.outcome, Outcome::ReadOnly);
 }
@@ -94,7 +94,7 @@ fn a_witness_in_a_third_site_and_two_confirmations_survive_any_site() {
     let ash = layout.sites.iter().find(|(site, _)| site.as_str() == "ash").unwrap().1;
     let lost = lose(&layout, ash);
     assert_eq!(lost.coordination.outcome, Outcome::UpAfter { seconds: 2 });
-    assert_eq!(lost.writes.outcome, Outcome::DataLost { up_to_s: 12 });
+    assert_eq!(lost.writes.outcome, Outcome::DataLost { up_to_s: None });
     assert_eq!(
         lost.writes.reason(&layout),
         "it takes 2 replicas to prove that no commit is missing, and with 1 left, none is \
@@ -118,18 +118,12 @@ fn writes_resume_within_a_lease_and_within_half_of_it_with_guards() {
 }
 
 #[test]
-fn a_replica_that_every_commit_waits_for_stalls_them() {
+fn a_primary_without_a_replica_takes_no_writes() {
     let layout = layout(&[0, 0, 0, 0, 0], &[2, 3, 4], &[0, 1], &[2, 3], 1);
     let outcomes = follow(&layout, &[Event::lose(Servers::one(1))]);
-    assert_eq!(outcomes[0].writes.outcome, Outcome::UpAfter { seconds: 24 });
-
-    // Commits stall only after the loss of a confirming replica. Before maintenance, the replica is
-    // removed from the set.
-    let settled = maintain(&layout, 1).writes;
-    assert_eq!(
-        (settled.outcome, settled.why),
-        (Outcome::UpAfter { seconds: 8 }, Reason::Switchover(1))
-    );
+    for writes in [outcomes[0].writes, maintain(&layout, 1).writes] {
+        assert_eq!((writes.outcome, writes.why), (Outcome::ReadOnly, Reason::Alone));
+    }
 }
 
 #[test]
@@ -166,7 +160,7 @@ fn losses_one_after_another_are_survived_but_not_at_once() {
     let three = servers(&layout, &["crm-ctrl-hil-1"]);
     let back = Event { lost: three, back: one };
     let after = follow(&layout, &[Event::lose(one), Event::lose(two), back]);
-    assert_eq!(after[2].writes.outcome, Outcome::DataLost { up_to_s: 12 });
+    assert_eq!(after[2].writes.outcome, Outcome::DataLost { up_to_s: None });
 }
 
 #[test]

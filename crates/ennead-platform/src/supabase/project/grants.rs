@@ -158,13 +158,15 @@ fn warn(finding: Finding) {
 impl Owner<'_> {
     /// Sets what clients get on the objects that are created from now on.
     pub(super) async fn set_default_privileges(&self) -> Result<(), CommandError> {
-        let (script, effect) = match self.session.spec().supabase_access.exposes_new_tables {
+        let access = &self.session.spec().supabase_access;
+        let (script, effect) = match access.exposes_new_tables {
             Some(true) => (include_str!("reopen.sql"), "are open to all clients"),
-            Some(false) => (
+            // A running project that does not say may rely on either.
+            None if access.undecided.is_some() => return Ok(()),
+            Some(false) | None => (
                 include_str!("close.sql"),
                 "need a GRANT for each of the API's roles, whatever default privileges were set before",
             ),
-            None => return Ok(()),
         };
         if !run_as_owner(self.session, self.primary, &self.role, script).await?.trim().is_empty() {
             ui::say(format!("supabase: from now on, new tables in public {effect}"));

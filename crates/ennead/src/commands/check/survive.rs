@@ -18,7 +18,7 @@ pub(super) fn print(survival: &Survival) {
     let (kept, broken): (Vec<&Kept>, Vec<&Kept>) = promises.iter().partition(|it| it.kept);
 
     if !kept.is_empty() {
-        ui::line("This layout recovers by itself, and loses no acknowledged write, from:");
+        ui::line("This layout serves its users again by itself, after:");
         for it in kept {
             let name = ui::paint(&it.promise.to_string(), Tone::Good);
             ui::line(format!("  {:<32} {name}", it.promise.failure()));
@@ -47,13 +47,34 @@ pub(super) fn print(survival: &Survival) {
     ui::line(
         "Each cell is the worst case, and its time an upper limit. `ennead drill` measures it.",
     );
+    ui::line("");
+    losses(survival);
+}
 
+/// Prints what each store can lose.
+fn losses(survival: &Survival) {
+    ui::line("What each store can lose:");
+    ui::line("  The database: no acknowledged commit, wherever it recovers by itself.");
+    let mut cells = survival.matrix.rows.iter().flat_map(|row| &row.cells);
+    if cells.any(|cell| cell.outcome == Outcome::DataLost { up_to_s: None }) {
+        ui::line(
+            "    Where its last writes are lost, that is a replica's lag, which has no bound: no \
+             commit waits for that replica.",
+        );
+    }
+
+    if survival.has_cache {
+        ui::line(
+            "  The cache: its last writes in any failover, because none waits for a replica. In a \
+             partition, that is up to 5 s.",
+        );
+    }
     for (volume, seconds) in &survival.unsynced_s {
         let loss = match seconds {
             0 => "no finished write".to_owned(),
-            _ => format!("up to {seconds} s of unsynced writes; `sync = true` prevents that"),
+            _ => format!("up to {seconds} s of writes, because of `sync = false`"),
         };
-        ui::line(format!("If its worker loses power, the volume {volume} loses {loss}."));
+        ui::line(format!("  The volume {volume}, if its worker loses power: {loss}."));
     }
 }
 

@@ -12,9 +12,9 @@ use ennead_components::postgres::{self, interactive_psql};
 use ennead_database::Password;
 use ennead_database::superuser::Request;
 use ennead_model::{DatabaseName, NodeName, components};
-use ennead_planner::plan::{promote_plan, switchover_plan};
+use ennead_planner::plan::{promote_plan, switchover_plan, write_alone_plan};
 use ennead_platform::database::{ask, ask_copy, exists, identifier, primary, shares};
-use ennead_platform::operation::{announce, continue_with, execute};
+use ennead_platform::operation::{announce, confirm, continue_with, execute, execute_at_once};
 use ennead_platform::session::Session;
 use ennead_platform::{Global, copy};
 use ennead_vault::random_password;
@@ -72,8 +72,11 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
 
     match command {
         DatabaseCommand::Promote(args) => {
-            let done =
-                format!("{} is the primary. `ennead up` brings the lost servers back.", args.node);
+            let done = format!(
+                "{} is the primary. `ennead up` brings the lost servers back. Writes wait for the \
+                 first replica, unless you run `ennead database write-alone`.",
+                args.node
+            );
             let command = "database promote";
             return continue_with(
                 global,
@@ -86,6 +89,7 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
             .await;
         }
         DatabaseCommand::Switchover { to } => return switch_over(global, to.as_ref()).await,
+        DatabaseCommand::WriteAlone { yes } => return write_alone(global, *yes).await,
         DatabaseCommand::Import(args) => return import::run(&open(&args.name).await?, args).await,
         DatabaseCommand::List => manage::list(&Session::open(global).await?).await?,
         DatabaseCommand::Queries(args) => queries::run(&Session::open(global).await?, args).await?,
@@ -126,6 +130,27 @@ async fn switch_over(global: &Global, to: Option<&NodeName>) -> Result<Exit, Com
              prevent that, set `home_site` in [platform].",
         );
     }
+    Ok(Exit::Done)
+}
+
+async fn write_alone(global: &Global, yes: bool) -> Result<Exit, CommandError> {
+    // Without the lock, which a restore holds until its replicas have copied the database.
+    let session = Session::open(global).await?;
+    let plan = session.decide(&session.observe().await?, &[], write_alone_plan);
+    if !plan.blocked.is_empty() {
+        return print_plan(&plan, false);
+    }
+    if plan.steps.is_empty() {
+        ui::say("Nothing to do: writes do not wait for a missing replica.");
+        return Ok(Exit::Done);
+    }
+
+    announce(&plan);
+    if !yes {
+        confirm(&session.spec().platform)?;
+    }
+    execute_at_once(&session, "database write-alone", &plan).await?;
+    ui::say("The primary commits alone. Once a replica confirms commits, they wait for one again.");
     Ok(Exit::Done)
 }
 

@@ -11,7 +11,7 @@ use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui::{self, Cell, Tone};
 
-pub(super) async fn run(global: &Global, args: &AllArgs) -> Result<Exit, CommandError> {
+pub(super) async fn run(global: &Global, args: &AllArgs, yes: bool) -> Result<Exit, CommandError> {
     let (spec, _) = check_spec(&global.spec)?.accepted()?;
     let options = Options {
         only: &args.only,
@@ -27,7 +27,7 @@ pub(super) async fn run(global: &Global, args: &AllArgs) -> Result<Exit, Command
 
     let approve = || {
         ui::say(describe(&agenda));
-        if args.yes { Ok(()) } else { confirm(&spec.fleet.platform) }
+        if yes { Ok(()) } else { confirm(&spec.fleet.platform) }
     };
     let (evidence, dir, exit) =
         Box::pin(all::run(global, &agenda, &options, repeat(global, args), approve)).await?;

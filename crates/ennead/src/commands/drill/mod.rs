@@ -12,6 +12,8 @@ use ennead_drill::{
     SITE_ENTRY_LOSS, Summary, list,
 };
 use ennead_platform::Global;
+use ennead_platform::operation::confirm;
+use ennead_platform::session::check_spec;
 
 use crate::cli::drill::DrillCommand;
 use crate::error::CommandError;
@@ -19,14 +21,22 @@ use crate::exit_code::Exit;
 use crate::ui;
 
 /// Lists drills or runs one.
-pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit, CommandError> {
+pub(crate) async fn run(
+    global: &Global,
+    command: &DrillCommand,
+    yes: bool,
+) -> Result<Exit, CommandError> {
+    // `all` lists its cases before it asks.
+    if !yes && !matches!(command, DrillCommand::List { .. } | DrillCommand::All(_)) {
+        confirm_outside_the_lab(global)?;
+    }
     if let Some((asked, options)) = command.asked() {
         return database::run(global, &asked, options.json).await;
     }
 
     match command {
         DrillCommand::List { json } => Ok(show_list(*json)),
-        DrillCommand::All(args) => Box::pin(all::run(global, args)).await,
+        DrillCommand::All(args) => Box::pin(all::run(global, args, yes)).await,
         DrillCommand::CacheNodeLoss { target, limit } => {
             cache::run(global, &limit.apply_to(CACHE_NODE_LOSS), target.as_ref(), show).await
         }
@@ -61,6 +71,18 @@ pub(crate) async fn run(global: &Global, command: &DrillCommand) -> Result<Exit,
         // The database's drills were handled above, and `new-project` in `main.rs`.
         _ => Ok(Exit::Done),
     }
+}
+
+fn confirm_outside_the_lab(global: &Global) -> Result<(), CommandError> {
+    let (spec, _) = check_spec(&global.spec)?.accepted()?;
+    let is_lab = global.endpoint.is_none() && spec.cloud.is_lab();
+    // A drill that is not allowed says so itself.
+    if is_lab || !spec.drills.are_allowed(is_lab) {
+        return Ok(());
+    }
+
+    ui::say(format!("This drill disrupts {}, which is not in the lab.", spec.platform));
+    confirm(&spec.platform)
 }
 
 fn show(summary: &Summary) {

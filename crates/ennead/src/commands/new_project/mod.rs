@@ -39,10 +39,14 @@ const DELETE_PAUSE: Duration = Duration::from_secs(20);
 
 /// Shows the price, asks for confirmation, runs the steps, and deletes the platform whatever
 /// happens.
-pub(crate) async fn run(global: &Global, args: &NewProjectArgs) -> Result<Exit, CommandError> {
+pub(crate) async fn run(
+    global: &Global,
+    args: &NewProjectArgs,
+    yes: bool,
+) -> Result<Exit, CommandError> {
     let platform = Platform::prepare(global, args).await?;
     let mut report = Report::new(&platform);
-    if let Err(error) = approve(&platform, &mut report, args.yes).await {
+    if let Err(error) = approve(&platform, &mut report, yes).await {
         platform.discard()?;
         return Err(error);
     }

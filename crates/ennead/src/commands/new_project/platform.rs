@@ -8,7 +8,7 @@ use ennead_model::entry::relative;
 use ennead_model::{Catalogue, components};
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, cloud_access};
-use ennead_spec::{Spec, parse_spec, preset};
+use ennead_spec::{Risk, Spec, parse_spec, preset};
 use secrecy::SecretString;
 use toml::{Table, Value, toml};
 
@@ -141,6 +141,12 @@ fn document(
     set("entries", "dns", Some(&host));
     set("entries", "make_zone", Some(domain));
 
+    // It holds no data, and is deleted at the end.
+    if let Some(Value::Table(platform)) = document.get_mut("platform") {
+        platform.insert("drills".into(), true.into());
+        let risks = [Risk::NoBucket.name(), Risk::NoAlerts.name()];
+        platform.insert("accept_risks".into(), risks.to_vec().into());
+    }
     if let (Some(Value::Table(cloud)), Some(endpoint)) = (document.get_mut("cloud"), endpoint) {
         cloud.insert("endpoint".into(), endpoint.into());
     }

@@ -33,10 +33,11 @@ pub(super) fn run(
         let is_own = app.all_secrets().any(|it| it == variable);
         is_own.then(|| app.secret_name(variable)).or_else(|| shared_secret(app, variable))
     };
-    let (mut set, mut skipped) = (Vec::new(), Vec::new());
+    let (mut set, mut skipped, mut empty) = (Vec::new(), Vec::new(), Vec::new());
     vault.change(|vault, _| {
         for (variable, value) in &variables {
             match secret_of(variable) {
+                Some(secret) if value.trim().is_empty() => empty.push((variable.as_str(), secret)),
                 Some(secret) => {
                     vault.set_secret(&secret, &value.clone().into(), clock::now())?;
                     set.push(variable.as_str());
@@ -57,8 +58,16 @@ pub(super) fn run(
         ));
     }
 
+    for (variable, secret) in &empty {
+        ui::say(format!(
+            "{variable} is empty in the file, and unchanged. If it should be empty, run `ennead \
+             secret set {secret} --empty`."
+        ));
+    }
+
+    let is_in_file = |name: &&str| variables.iter().any(|(variable, _)| variable == name);
     let missing: Vec<&str> =
-        app.all_secrets().map(String::as_str).filter(|it| !set.contains(it)).collect();
+        app.all_secrets().map(String::as_str).filter(|it| !is_in_file(it)).collect();
     if !missing.is_empty() {
         ui::say(format!("Not in the file, and unchanged: {}.", missing.join(", ")));
     }

@@ -5,12 +5,11 @@ mod import;
 mod recipients;
 mod rotate;
 
-use ennead_components::valkey::is_cache_secret;
 use ennead_host::{PrivateDirectory, clock, environment, files, terminal};
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, vault_error};
 use ennead_terminal::confirm::require_name;
-use ennead_vault::{SecretFacts, Vault};
+use ennead_vault::{SecretFacts, Vault, is_login};
 use secrecy::{ExposeSecret as _, SecretString};
 use serde::Serialize;
 
@@ -27,8 +26,8 @@ const EDITOR: &str = "vi";
 /// The operator's next step.
 const ROLL_OUT: &str = "run `ennead up` next, or `ennead deploy` for secrets of applications";
 
-const ROLL_OUT_CACHE: &str = "run `ennead deploy` next. The previous value works until the next \
-                              change: after a leak, repeat both commands";
+const ROLL_OUT_LOGIN: &str =
+    "run `ennead deploy` next. It revokes the former value once the old replicas have stopped";
 
 /// A secret in the output of `list --json`.
 #[derive(Debug, Serialize)]
@@ -54,7 +53,7 @@ pub(crate) async fn run(
     let mut vault = OperatorVault::of_spec(global)?;
     match command {
         SecretsCommand::List { json } => list(&vault.open(false)?, *json),
-        SecretsCommand::Set { name } => set(&mut vault, name).await?,
+        SecretsCommand::Set { name, empty } => set(&mut vault, name, *empty).await?,
         SecretsCommand::Remove { name, confirm } => remove(&mut vault, name, confirm.as_deref())?,
         SecretsCommand::Import { app } => import::run(global, &mut vault, app)?,
         SecretsCommand::Edit => edit(&mut vault).await?,
@@ -64,11 +63,11 @@ pub(crate) async fn run(
         SecretsCommand::Rotate { name: Some(name), .. } => {
             refuse_immutable(name)?;
             refuse_issued(&vault.open(false)?, name)?;
-            let is_of_cache = vault.change(|vault, _| {
+            let is_of_apps = vault.change(|vault, _| {
                 vault.rotate_secret(name, clock::now())?;
-                Ok(vault.secrets().any(|it| it.name == name && is_cache_secret(name, it.kind)))
+                Ok(vault.secrets().any(|it| it.name == name && is_login(name, it.kind)))
             })?;
-            let next = if is_of_cache { ROLL_OUT_CACHE } else { ROLL_OUT };
+            let next = if is_of_apps { ROLL_OUT_LOGIN } else { ROLL_OUT };
             ui::say(format!("{name} has a new value; {next}."));
         }
         SecretsCommand::Recipients(command) => recipients::run(&mut vault, command)?,
@@ -101,12 +100,14 @@ fn list(vault: &Vault, json: bool) {
     ui::table(&["SECRET", "AGE", "PURPOSE"], secrets.iter().map(row).collect());
 }
 
-async fn set(vault: &mut OperatorVault, name: &str) -> Result<(), CommandError> {
+async fn set(vault: &mut OperatorVault, name: &str, empty: bool) -> Result<(), CommandError> {
     refuse_immutable(name)?;
     // Check this before the operator types the value.
     vault.open(false)?.check_secret(name).map_err(|error| vault_error(&error))?;
 
-    let value = if terminal::is_typed() {
+    let value = if empty {
+        SecretString::default()
+    } else if terminal::is_typed() {
         let first = prompt(&format!("Value for {name} (not shown):")).await?;
         let second = prompt("Repeat the value:").await?;
         if first.expose_secret() != second.expose_secret() {
@@ -116,6 +117,10 @@ async fn set(vault: &mut OperatorVault, name: &str) -> Result<(), CommandError> 
     } else {
         terminal::read_piped().or_exit(Exit::Usage)?
     };
+
+    if !empty {
+        refuse_empty(name, value.expose_secret())?;
+    }
 
     let changed = vault.change(|vault, _| vault.set_secret(name, &value, clock::now()))?;
     ui::say(if changed {
@@ -152,8 +157,9 @@ async fn edit(vault: &mut OperatorVault) -> Result<(), CommandError> {
     let edited = edit_text(&original.to_edit()).await?;
     let edited = original.read_edit(&edited).map_err(|error| vault_error(&error))?;
 
-    for name in edited.keys() {
+    for (name, value) in &edited {
         refuse_immutable(name)?;
+        refuse_empty(name, value.expose_secret())?;
     }
     if edited.is_empty() {
         ui::say("Nothing was changed.");
@@ -189,6 +195,15 @@ fn refuse_immutable(secret: &str) -> Result<(), CommandError> {
     let Some(why) = why_immutable(secret) else { return Ok(()) };
     let message = format!("{secret} cannot be changed on a running platform: {why}");
     Err(CommandError::usage(message).hint("nothing was changed"))
+}
+
+/// A command that has failed prints nothing, and the old value may be the only key to some data.
+fn refuse_empty(name: &str, value: &str) -> Result<(), CommandError> {
+    if !value.trim().is_empty() {
+        return Ok(());
+    }
+    Err(CommandError::usage(format!("the value for {name} is empty, so nothing was changed"))
+        .hint(format!("if it should be empty, run `ennead secret set {name} --empty`")))
 }
 
 fn refuse_issued(vault: &Vault, name: &str) -> Result<(), CommandError> {

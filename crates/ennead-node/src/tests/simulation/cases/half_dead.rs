@@ -37,6 +37,47 @@ async fn a_primary_that_gets_only_small_packets_hands_over() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_primary_with_a_wrong_mtu_that_does_not_hand_over_is_fenced() {
+    for (preset, hangs) in [("compact", false), ("default", false), ("default", true)] {
+        let mut platform = Simulation::of_preset(preset).await;
+        let (primary, begun) = (platform.state().primary().unwrap(), platform.now());
+
+        platform.state().database.hangs_in_shutdown = hangs;
+        platform.state().database.drops_requests = !hangs;
+        platform.cause(primary, Fault::SmallMtu);
+        platform.run_for(seconds(60)).await;
+
+        let has_moved = platform.state().primary().is_some_and(|it| it != primary);
+        platform.expect(has_moved, "another member is the primary");
+        platform.expect(platform.outage_after(begun) < seconds(38), "visitors are served again");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_full_disk_waits_for_a_replicas_network_and_has_its_own_patience() {
+    let mut platform = Simulation::of_preset("default").await;
+    let (primary, far) = (platform.state().primary().unwrap(), platform.node("crm-ctrl-hil-1"));
+    let stays = |platform: &Simulation| platform.state().primary() == Some(primary);
+
+    platform.cause(far, Fault::FullDisk);
+    platform.run_for(seconds(10)).await;
+    platform.cause(primary, Fault::FullDisk);
+    platform.state().nodes[far].faults.clear();
+    platform.run_for(seconds(9)).await;
+    platform.expect(stays(&platform), "another node's time does not count");
+
+    platform.state().nodes[primary].faults.clear();
+    platform.cause(platform.node("crm-svc-ash-2"), Fault::Loss(20));
+    platform.run_for(seconds(20)).await;
+    platform.cause(primary, Fault::FullDisk);
+    platform.run_for(seconds(60)).await;
+    platform.expect(stays(&platform), "Patroni could choose the replica that loses packets");
+
+    platform.run_for(seconds(90)).await;
+    platform.expect(!stays(&platform), "that is better than no writes at all");
+}
+
+#[tokio::test(start_paused = true)]
 async fn clients_wait_only_for_the_first_requests_that_patroni_drops() {
     let mut platform = Simulation::of_preset("default").await;
     let primary = platform.state().primary().unwrap();

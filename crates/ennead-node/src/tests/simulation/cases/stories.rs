@@ -22,6 +22,19 @@ async fn a_holder_that_hears_nobody_gives_its_address_up() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_spare_that_hears_nobody_leaves_the_address_alone() {
+    let mut platform = Simulation::of_preset("default").await;
+    let pair = ["crm-ctrl-hil-1", "crm-svc-hil-1"].map(|name| platform.node(name));
+    let holder = platform.holder_beside(pair[0]);
+
+    platform.cause(pair.into_iter().find(|it| *it != holder).unwrap(), Fault::OneWay);
+    platform.run_for(seconds(40)).await;
+
+    let has_stayed = platform.state().moves.is_empty();
+    platform.expect(has_stayed, "the address has not moved");
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_flood_that_silences_the_other_site_and_the_applications_closes_no_site() {
     let mut platform = Simulation::of_preset("compact").await;
 
