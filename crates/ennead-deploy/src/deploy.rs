@@ -16,7 +16,10 @@ use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
 use futures::{StreamExt as _, stream};
 
+use super::ancestry;
+use super::app_objects::Release;
 use super::cluster::Cluster;
+use super::objects::Kind;
 use super::release::{IfUnchanged, Version, roll_out};
 use super::secrets::Values;
 use super::settings::Settings;
@@ -31,6 +34,13 @@ pub(crate) async fn in_stages(
     stages: &[Vec<Version>],
     if_unchanged: IfUnchanged,
 ) -> Result<(), CommandError> {
+    // All are compared first, so that an older commit replaces nothing.
+    let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
+    let mut stages = stages.to_vec();
+    for version in stages.iter_mut().flatten() {
+        ancestry::succeed(version, &running)?;
+    }
+
     for stage in stages.iter().filter(|stage| !stage.is_empty()) {
         all(cluster, stage, if_unchanged).await?;
     }
@@ -39,7 +49,7 @@ pub(crate) async fn in_stages(
 
 /// Deploys versions in parallel, except for those that share a database. After a failure, no more
 /// are started.
-pub(crate) async fn all(
+async fn all(
     cluster: &Cluster,
     versions: &[Version],
     if_unchanged: IfUnchanged,
@@ -86,7 +96,12 @@ async fn release(
     waves: Waves,
 ) -> Result<(), CommandError> {
     let are_stored = version.settings.store_secrets(cluster).await?;
-    roll_out(cluster, &version.release(), if_unchanged, waves).await?;
+
+    // Not in the settings, which outlast this deploy.
+    let (mut app, permits) = (version.settings.app.clone(), version.permits);
+    app.migrate = app.migrate.filter(|_| !permits.no_migration);
+    app.lock_timeout_s = if permits.blocking { Some(0) } else { app.lock_timeout_s };
+    roll_out(cluster, &Release { app: &app, ..version.release() }, if_unchanged, waves).await?;
     if are_stored { Ok(()) } else { version.settings.store(cluster).await }
 }
 

@@ -5,6 +5,7 @@
 //! through `deploy_keys/` for those who have no vault.
 
 mod activity;
+mod ancestry;
 pub mod app_objects;
 mod balancers;
 mod base_images;

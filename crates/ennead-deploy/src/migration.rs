@@ -6,17 +6,20 @@
 pub mod watcher;
 
 use std::future::pending;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps;
 use ennead_components::kubernetes::objects::annotate;
 use ennead_host::{Agent, clock, one_line};
-use ennead_model::{AppName, sha256_hex};
+use ennead_model::{App, AppName, sha256_hex};
 use ennead_node::migration::{Contents, Request, Task};
 use ennead_platform::progress::{say_with_time, tell_while};
+use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
+use ennead_terminal::ui;
+use jiff::Timestamp;
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -29,8 +32,8 @@ use super::rollout::{Rollout, of_job};
 
 const MIGRATION: Awaited =
     Awaited { name: "the migration", max: Duration::from_mins(30), is_urgent: false };
-/// Annotation that marks a job as cancelled, so that the next deploy knows even if this one is
-/// killed.
+/// Annotation that marks a job as cancelled, with the reason, so that the next deploy knows even if
+/// this one is killed.
 const CANCELLED: &str = "ennead/cancelled";
 /// Annotation of a job with the database that it migrates.
 const DATABASE: &str = "ennead/database";
@@ -38,6 +41,9 @@ const DATABASE: &str = "ennead/database";
 const LOCK_TIMEOUT_S: u32 = 3;
 /// Timeout for one request to the node, which may wait for open transactions.
 const REQUEST_MAX: Duration = Duration::from_secs(45);
+/// Timeout for Kubernetes to list its applications.
+const LISTED_MAX: Duration = Duration::from_secs(15);
+const STOPPED: &str = "the deploy was stopped";
 const NOT_REPLACED: &str = "the previous version, if there is one, was not stopped";
 
 #[derive(Clone)]
@@ -56,8 +62,8 @@ struct Migration<'a> {
 /// Why a migration did not succeed.
 enum Stop {
     Failed(Failure),
-    /// Queries have queued up behind it. Its exit status no longer counts.
-    Cancelled,
+    /// It was cancelled for this reason, so its exit status no longer counts.
+    Cancelled(String),
 }
 
 /// Returns whether a release needs no migration. Returns `None` unless its database, if it has one,
@@ -136,6 +142,41 @@ pub(super) async fn migrate(
     Ok(())
 }
 
+/// Says which applications have migrated since the time that a restore returns to, of those that
+/// `is_affected` picks.
+pub async fn name_those_since(
+    session: &Session,
+    time: Option<Timestamp>,
+    is_affected: impl Fn(&App) -> bool,
+) {
+    let apps = session.spec().fleet.apps.values();
+    let apps: Vec<&App> = apps.filter(|app| app.migrate.is_some() && is_affected(app)).collect();
+    let Some(time) = time.filter(|_| !apps.is_empty()) else { return };
+
+    // A restore must not depend on Kubernetes. Without its answer, all may have migrated.
+    let running = async {
+        let cluster = Cluster::open(session).await.ok()?;
+        cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await.ok()
+    };
+    let running = clock::timeout(LISTED_MAX, Box::pin(running)).await.flatten();
+    let since = app_objects::version_at(time);
+    let is_newer = |name: &&str| {
+        running.as_ref().is_none_or(|running| {
+            let mut own = running.workloads().filter(|it| it.app() == Some(name));
+            own.any(|it| it.version() > Some(since.as_str()))
+        })
+    };
+
+    let names: Vec<&str> = apps.iter().map(|app| app.name.as_str()).filter(is_newer).collect();
+    if !names.is_empty() {
+        let names = names.join(" ");
+        ui::say(format!(
+            "These applications may have migrated since that time: {names}. After the restore, \
+             they need `ennead deploy {names}`."
+        ));
+    }
+}
+
 /// Has the node carry out a task in a database.
 async fn ask<A: DeserializeOwned>(
     cluster: &Cluster,
@@ -180,8 +221,8 @@ impl Migration<'_> {
             };
 
             let earlier = Self { name, ..self.clone() };
-            let ended = if job.annotation(CANCELLED).is_some() {
-                Err(Stop::Cancelled)
+            let ended = if let Some(why) = job.annotation(CANCELLED) {
+                Err(Stop::Cancelled(why.to_owned()))
             } else if job.has_succeeded() {
                 Ok(())
             } else {
@@ -229,10 +270,10 @@ impl Migration<'_> {
     async fn follow(&self) -> Result<(), Stop> {
         let (kinds, selector) = ([Kind::Job, Kind::Pod], self.selector());
         // A job that the node's watcher has cancelled can end with any status.
-        let was_cancelled = AtomicBool::new(false);
+        let cancelled = OnceLock::new();
         let judge = |objects: &Objects| {
-            if objects.jobs.iter().any(|job| job.annotation(CANCELLED).is_some()) {
-                was_cancelled.store(true, Ordering::Relaxed);
+            if let Some(why) = objects.jobs.iter().find_map(|job| job.annotation(CANCELLED)) {
+                cancelled.get_or_init(|| why.to_owned());
                 return Rollout::Done;
             }
             of_job(objects)
@@ -241,26 +282,27 @@ impl Migration<'_> {
         let ended = self.cluster.follow(self.app, &kinds, &selector, MIGRATION, judge);
         let ended = tokio::select! {
             biased;
-            () = self.until_queries_queue_up() => return Err(Stop::Cancelled),
+            why = self.until_queries_queue_up() => return Err(Stop::Cancelled(why)),
+            () = self.cluster.cancel.cancelled() => return Err(Stop::Cancelled(STOPPED.into())),
             ended = ended => ended,
         };
-        if was_cancelled.load(Ordering::Relaxed) {
-            Err(Stop::Cancelled)
-        } else {
-            ended.map_err(Stop::Failed)
+        match cancelled.get() {
+            Some(why) => Err(Stop::Cancelled(why.clone())),
+            None => ended.map_err(Stop::Failed),
         }
     }
 
-    async fn until_queries_queue_up(&self) {
+    /// Returns what they have queued up behind.
+    async fn until_queries_queue_up(&self) -> String {
         while self.is_watched() {
             match self.ask(Task::Watch { lock_timeout_s: self.lock_timeout_s }).await {
                 Ok(blocking) if blocking.is_empty() => tokio::task::yield_now().await,
-                Ok(_) => return,
+                Ok(blocking) => return format!("queries queued up while {}", blocking.concat()),
                 // The primary may be moving.
                 Err(_) => clock::pause_for(self.cluster.timing.retry).await,
             }
         }
-        pending::<()>().await;
+        pending().await
     }
 
     /// Fails if an index is invalid: `CREATE INDEX CONCURRENTLY IF NOT EXISTS` mistakes the remains
@@ -287,15 +329,13 @@ impl Migration<'_> {
         let (app, database) = (self.app, self.database);
         let about_tls = match stop {
             Stop::Failed(failure) => super::tls_hint::of(self.cluster, app, &failure.pod).await,
-            Stop::Cancelled => String::new(),
+            Stop::Cancelled(_) => String::new(),
         };
         let has_ended = self.end(stop).await;
 
         let mut error = CommandError::failed(match stop {
             Stop::Failed(failure) => format!("{app}: {subject} failed: {}", failure.why),
-            Stop::Cancelled => format!(
-                "{app}: {subject} was cancelled: queries queued up while it waited for a lock"
-            ),
+            Stop::Cancelled(why) => format!("{app}: {subject} was cancelled: {why}"),
         });
         error = error.hint(about_tls);
         if !has_ended {
@@ -312,13 +352,19 @@ impl Migration<'_> {
             "the migration may be partly applied, and the next deploy will rerun it: first check \
              in {place} that the schema matches your migration tool's version table"
         ));
-        if matches!(stop, Stop::Cancelled) {
-            error = error.hint(format!(
-                "golang-migrate and Prisma must be told to forget the attempt: see \
-                 docs/guide/applications.md#migrations; `lock_timeout_s = 0` in [apps.{app}] \
-                 lets queries wait instead"
-            ));
-        }
+        let advice = match stop {
+            Stop::Failed(_) => format!(
+                "if this source is older than one that ran before, the database may be ahead of it: \
+                 `ennead deploy {app} --no-migrate` deploys without migrating"
+            ),
+            Stop::Cancelled(why) if why == STOPPED => String::new(),
+            Stop::Cancelled(_) => format!(
+                "commit the change of the schema by itself, fill columns in small batches, and \
+                 build indexes CONCURRENTLY: see docs/guide/applications.md#migrations; `ennead \
+                 deploy {app} --allow-blocking` lets queries wait instead"
+            ),
+        };
+        error = error.hint(advice);
         error.hint(NOT_REPLACED)
     }
 
@@ -327,8 +373,8 @@ impl Migration<'_> {
         let Self { cluster, app, name, .. } = self;
         match stop {
             Stop::Failed(failure) => cluster.show_log(app, &failure.pod).await,
-            Stop::Cancelled => {
-                self.cancel().await;
+            Stop::Cancelled(why) => {
+                self.cancel(why).await;
                 cluster.show_log(app, &format!("job/{name}")).await;
             }
         }
@@ -342,15 +388,15 @@ impl Migration<'_> {
     }
 
     /// Marks the job as cancelled, and lets the queries pass. Returns whether it is marked.
-    async fn cancel(&self) -> bool {
-        let is_marked = self.mark().await;
+    async fn cancel(&self, why: &str) -> bool {
+        let is_marked = self.mark(why).await;
         // After a failure, `stop` tries again.
         let _ = self.ask(Task::EndSessions).await;
         is_marked
     }
 
-    async fn mark(&self) -> bool {
-        self.cluster.annotate(Kind::Job, &self.name, (CANCELLED, Some("true"))).await.is_ok()
+    async fn mark(&self, why: &str) -> bool {
+        self.cluster.annotate(Kind::Job, &self.name, (CANCELLED, Some(why))).await.is_ok()
     }
 
     /// Ends the job's pod and its sessions. Returns whether they are gone.

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::sync::Arc;
 
+use ennead_components::kubernetes::apps::Origin;
 use ennead_host::FakeHost;
 use ennead_host::fake::output;
 use serde_json::{Value, json};
@@ -10,7 +11,7 @@ use serde_json::{Value, json};
 use super::watcher::watch;
 use super::{CANCELLED, DATABASE};
 use crate::objects::Kind;
-use crate::tests::{cluster, count, deploy, listing};
+use crate::tests::{cluster, count, deploy, listing, settings_of, spec};
 
 const SETTINGS: &str = "database = \"shop\"\nmigrate = \"migrate\"";
 /// The exit status and the output of `ennead node migration`.
@@ -81,6 +82,19 @@ async fn a_cancelled_migration_is_neither_repeated_nor_a_success() {
             assert_eq!(format!("{error:?}").contains("may still be running"), answers.len() == 2);
         }
     }
+}
+
+#[tokio::test]
+async fn ctrl_c_cancels_a_migration() {
+    let host = control_plane(None, job("active"), &[]);
+    let (cluster, settings) = (cluster(&host), settings_of(&spec(SETTINGS).fleet.apps["shop"]));
+    cluster.cancel.cancel();
+
+    let release = settings.release("shop", Origin::default());
+    let error = Box::pin(super::migrate(&cluster, &release, false)).await.unwrap_err();
+
+    assert_eq!(error.message, "shop: the migration was cancelled: the deploy was stopped");
+    assert_eq!((count(&host, "delete pod"), inputs_with(&host, "EndSessions").len()), (1, 2));
 }
 
 #[tokio::test]

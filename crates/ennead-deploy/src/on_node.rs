@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
 
 use crate::cluster::{Cluster, open_here};
-use crate::release::{IfUnchanged, Version};
+use crate::release::{IfUnchanged, Permits, Version};
 use crate::versions::{self, Versions};
 use crate::{deploy, find, origin, registries, routes};
 
@@ -166,8 +166,8 @@ pub async fn deploy_one(
 ) -> Result<(), CommandError> {
     deploy::ensure_databases(session, &[app]).await?;
     let origin = origin::of(session.spec_path(), app).await;
-    let version =
-        Version { settings: deploy::settings(session, app)?, image: image.to_owned(), origin };
+    let (settings, permits) = (deploy::settings(session, app)?, Permits::default());
+    let version = Version { settings, image: image.to_owned(), origin, permits };
     let order = Order::Deploy { stages: vec![vec![version]], if_unchanged };
     require(session, cluster, &order).await
 }

@@ -5,6 +5,8 @@ use ennead_components::kubernetes::apps::Origin;
 use ennead_host::{Command, Host as _, LocalHost, PrivateDirectory, environment};
 use ennead_model::{App, AppSource};
 
+use crate::ancestry::{ANCESTORS_MAX, HASH_DIGITS};
+
 /// Returns the origin of an application's source on this machine. Its commit is empty if Git knows
 /// none.
 pub(crate) async fn of(spec: &Utf8Path, app: &App) -> Origin {
@@ -22,13 +24,20 @@ async fn ask_git(dir: &Utf8Path) -> Option<Origin> {
     let mut lines = answer.lines();
     let (commit, subject) = lines.next()?.split_once(' ')?;
     let subject = subject.chars().filter(|letter| !letter.is_control()).take(200).collect();
+    let mut ancestors = Vec::new();
+    for hash in lines.next()?.split_whitespace().map(|it| format!("{it:.HASH_DIGITS$}")) {
+        if !ancestors.contains(&hash) {
+            ancestors.push(hash);
+        }
+    }
     let (commit, has_changes) = (commit.to_owned(), lines.next().is_some());
-    Some(Origin { commit, subject, has_changes, by: String::new() })
+    Some(Origin { commit, subject, has_changes, by: String::new(), ancestors })
 }
 
 fn git_command(dir: &Utf8Path, scratch: &Utf8Path) -> Command {
     let script = include_str!("origin.sh");
-    Command::new("sh").args(["-c", script, "sh", dir.as_str(), scratch.as_str()])
+    let arguments = ["-c", script, "sh", dir.as_str(), scratch.as_str()];
+    Command::new("sh").args(arguments).arg(ANCESTORS_MAX.to_string())
 }
 
 #[cfg(test)]
@@ -68,6 +77,20 @@ mod tests {
         files::write(&dir.path().join("text"), "b").unwrap();
         assert!(ask_git(dir.path()).await.unwrap().has_changes);
         assert!(!files::exists(&dir.path().join("ran")).unwrap());
+    }
+
+    #[tokio::test]
+    async fn a_shallow_clone_knows_its_parent() {
+        const CLONE: &str = r#"set -e; cd "$0"; export GIT_CONFIG_GLOBAL=/dev/null; git init -q whole
+            for n in 1 2 3; do git -C whole -c user.name=a -c user.email=a@example.com commit -qm $n --allow-empty; done
+            git clone -q --depth 1 "file://$0/whole" shallow"#;
+        let dir = PrivateDirectory::create().unwrap();
+        let clone = Command::new("sh").args(["-c", CLONE, dir.path().as_str()]);
+        LocalHost::new("test").run_ok(&clone).await.unwrap();
+
+        let whole = ask_git(&dir.path().join("whole")).await.unwrap().ancestors;
+        let shallow = ask_git(&dir.path().join("shallow")).await.unwrap().ancestors;
+        assert_eq!((whole.len(), shallow.as_slice()), (2, &whole[..1]));
     }
 
     #[tokio::test]

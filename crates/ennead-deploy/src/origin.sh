@@ -1,5 +1,6 @@
 # shellcheck shell=sh
-# origin.sh FOLDER SCRATCH: prints the commit of a folder's files and its subject, and a second line if they differ from it.
+# origin.sh FOLDER SCRATCH COUNT: prints a line with the commit of a folder's files and its subject, one with COUNT of its ancestors,
+# and a third one if the files differ from it.
 # A repository's settings can name programs, so Git reads its files through an empty repository of our own.
 set -eu
 own=$2/git
@@ -17,5 +18,7 @@ ignored=$(git config --path core.excludesFile) && git config core.excludesFile "
 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_NOSYSTEM=1
 unset GIT_CONFIG_COUNT GIT_CONFIG_PARAMETERS
 git log -1 --no-show-signature --format='%h %s'
+# In a shallow clone, only the commit's own text still names its parents.
+{ git cat-file commit HEAD | sed -n '/^$/q; s/^parent //p'; git rev-list --skip=1 --max-count="$3" HEAD; } | tr '\n' ' '; echo
 # A submodule has settings of its own.
 changes=$(git -c core.fsmonitor=false status --porcelain --ignore-submodules=dirty -- .) && [ -z "$changes" ] || echo changed

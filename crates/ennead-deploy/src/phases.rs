@@ -25,7 +25,7 @@ use crate::on_node::{self, Order};
 use crate::plan::{DeployPlan, Options, comes_first};
 use crate::preview::Preview;
 use crate::registries::{self, known_name};
-use crate::release::{IfUnchanged, Version};
+use crate::release::{IfUnchanged, Permits, Version};
 use crate::routes::{self, Stages};
 use crate::survey::{self, Survey};
 use crate::{buckets, build_secrets, deploy, find, image, listing, origin, prune};
@@ -74,7 +74,12 @@ pub async fn carry_out(
     let mut versions = Vec::new();
     for (app, image) in plan.apps.iter().zip(&built) {
         let (settings, image) = (deploy::settings(session, app)?, known_name(&app.name, image));
-        versions.push(Version { settings, image, origin: Origin::default() });
+        versions.push(Version {
+            settings,
+            image,
+            origin: Origin::default(),
+            permits: options.permits,
+        });
     }
 
     say_with_time("checking the platform and its registries");
@@ -297,7 +302,10 @@ impl Phases<'_> {
 
         if let Some((project, primary)) = plan.project.as_ref().zip(primary.as_ref()) {
             self.send(&[first]).await?;
-            Box::pin(project.apply(session, primary, stages.cancel)).await?;
+            let Permits { no_migration, blocking, .. } = self.options.permits;
+            if !no_migration {
+                Box::pin(project.apply(session, primary, blocking, stages.cancel)).await?;
+            }
             supabase::set_passwords(session, primary, &late).await?;
             self.send(&[others]).await?;
         } else {

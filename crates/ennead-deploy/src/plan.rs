@@ -5,6 +5,8 @@ use ennead_platform::session::Session;
 use ennead_platform::supabase;
 use ennead_terminal::error::CommandError;
 
+use crate::release::Permits;
+
 /// What the operator asks of a deploy.
 #[derive(Debug, Clone, Copy)]
 pub struct Options<'a> {
@@ -16,6 +18,7 @@ pub struct Options<'a> {
     pub allow_open_backups: bool,
     /// Whether to run migrations that the databases have had already.
     pub migrate: bool,
+    pub permits: Permits,
     /// Whether the plan is only shown.
     pub dry_run: bool,
 }

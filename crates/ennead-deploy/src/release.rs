@@ -43,6 +43,17 @@ pub enum IfUnchanged {
     Replace,
 }
 
+/// What the operator allows one deploy.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub struct Permits {
+    /// To leave migrations out.
+    pub no_migration: bool,
+    /// To let queries wait for a migration.
+    pub blocking: bool,
+    /// To replace a descendant of its commit.
+    pub older: bool,
+}
+
 /// A version that is to run.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Version {
@@ -50,6 +61,7 @@ pub struct Version {
     /// Its name in the registries; empty until that is known.
     pub(crate) image: String,
     pub(crate) origin: Origin,
+    pub(crate) permits: Permits,
 }
 
 impl Version {

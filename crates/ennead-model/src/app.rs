@@ -57,8 +57,11 @@ pub struct App {
     /// The arguments for the image's ENTRYPOINT, instead of its CMD.
     #[serde(default)]
     pub args: Vec<String>,
-    /// Its schedule in cron syntax, in UTC. `None` if it always runs.
+    /// Its schedule in cron syntax. `None` if it always runs.
     pub schedule: Option<String>,
+    /// The time zone of its schedule; `None` for UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_zone: Option<String>,
     /// How often a scheduled run that fails is started again.
     #[serde(default)]
     pub retries: u32,
@@ -129,8 +132,8 @@ pub struct App {
     pub bucket: Option<BucketName>,
     /// The shell command that runs once before a new version starts.
     pub migrate: Option<String>,
-    /// How long queries may queue up behind a migration that waits for a lock, in seconds; 0 for no
-    /// limit. `None` for the default.
+    /// How long queries may queue up behind a migration, in seconds; 0 for no limit. `None` for the
+    /// default.
     #[serde(default)]
     pub lock_timeout_s: Option<u32>,
 }

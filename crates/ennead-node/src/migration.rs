@@ -27,6 +27,8 @@ const END_MAX: Duration = Duration::from_secs(10);
 /// How long one request watches a migration. This is short, because the request is not cancelled
 /// when the migration ends.
 const WATCH: Duration = Duration::from_secs(2);
+/// How long it goes on while a transaction that has held up a query is open.
+const WATCH_MAX: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// The transactions of clients that use this database's tables.
@@ -36,15 +38,6 @@ const OPEN: &str = "SELECT DISTINCT virtualtransaction FROM pg_locks JOIN pg_sta
 /// Finds the session that marks a restore into this database. `$1` is [`MARK`].
 const RESTORING: &str = "SELECT pid::text FROM pg_stat_activity
     WHERE usename = 'postgres' AND application_name = left($1::text || current_database(), 63)";
-
-/// Finds a migration that waits for a lock, once another role's query has waited behind it for `$1`
-/// seconds. Concurrent builds wait for transactions, and hold up only other changes of the schema.
-const BLOCKING: &str = "SELECT pid::text FROM pg_stat_activity JOIN pg_locks own USING (pid)
-    WHERE usename = session_user AND CASE WHEN NOT granted AND locktype <> 'virtualxid' THEN EXISTS (
-        SELECT FROM pg_locks queued JOIN pg_stat_activity client USING (pid)
-        WHERE CASE WHEN NOT granted AND client.usename <> session_user AND mode <> 'ShareUpdateExclusiveLock'
-            AND greatest(queued.waitstart, own.waitstart) < clock_timestamp() - make_interval(secs => $1)
-            THEN own.pid = ANY (pg_blocking_pids(queued.pid)) END) END";
 
 /// Ends the migration's sessions, and lists them. After a cancelled statement, `psql -f` would
 /// continue with the next one, and record a version that is not applied.
@@ -83,8 +76,8 @@ pub enum Task {
     /// Waits a while for the transactions that are open now. Lists those that are still open. Fails
     /// during a restore into the database, which could undo the migration.
     WaitForTransactions,
-    /// Watches for a moment, and lists the migration's sessions that hold up queries. Changes
-    /// nothing.
+    /// Watches for a moment, and describes what has held up queries for this long, if anything
+    /// has. Changes nothing.
     Watch {
         lock_timeout_s: u32,
     },
@@ -134,16 +127,7 @@ pub(crate) async fn execute(request: &Request) -> Result<Value, String> {
             });
             if ended.await.is_ok() { Ok(Vec::new()) } else { still_open().await }
         }
-        Task::Watch { lock_timeout_s } => {
-            let watch = Stopwatch::start();
-            loop {
-                let blocking = query(client, BLOCKING, &[&f64::from(*lock_timeout_s)]).await?;
-                if !blocking.is_empty() || watch.elapsed() >= WATCH {
-                    break Ok(blocking);
-                }
-                pause_for(PAUSE).await;
-            }
-        }
+        Task::Watch { lock_timeout_s } => watch(client, f64::from(*lock_timeout_s)).await,
         Task::EndSessions => {
             let ended = wait_until(END_MAX, PAUSE, || async {
                 query(client, END, &[]).await?.is_empty().then_some(()).ok_or_else(String::new)
@@ -155,6 +139,37 @@ pub(crate) async fn execute(request: &Request) -> Result<Value, String> {
         Task::Stamp { app, digest } => stamp(client, app, digest.as_deref()).await,
     };
     texts.map(Value::from)
+}
+
+/// Counts from the first query that a transaction has held up, because clients may give up sooner
+/// than the limit, one after another.
+async fn watch(client: &Client, limit_s: f64) -> Result<Vec<String>, String> {
+    const TRANSACTIONS: &str =
+        "SELECT pid || ' ' || xact_start FROM pg_stat_activity WHERE usename = session_user";
+    let (clock, mut since_s) = (Stopwatch::start(), BTreeMap::new());
+
+    loop {
+        let rows = client.query(include_str!("migration-blocking.sql"), &[]).await;
+        let now_s = clock.elapsed().as_secs_f64();
+        for row in rows.map_err(|error| with_causes(&error))? {
+            let (table, statement, waits): (&str, &str, bool) =
+                (row.get(1), row.get(2), row.get(3));
+            let first_s = since_s.entry(row.get(0)).or_insert(now_s - row.get::<_, f64>(4));
+            if now_s - *first_s >= limit_s {
+                let verb = if waits { "waited for" } else { "held" };
+                return Ok(vec![format!("it {verb} a lock on {table}, in `{statement}`")]);
+            }
+        }
+
+        if !since_s.is_empty() {
+            let open = query(client, TRANSACTIONS, &[]).await?;
+            since_s.retain(|transaction: &String, _| open.contains(transaction));
+        }
+        if clock.elapsed() >= if since_s.is_empty() { WATCH } else { WATCH_MAX } {
+            return Ok(Vec::new());
+        }
+        pause_for(PAUSE).await;
+    }
 }
 
 async fn refuse_restoring(client: &Client) -> Result<(), String> {
@@ -208,7 +223,8 @@ async fn connect(url: &str) -> Result<Client, String> {
     let ca = files::read_text(CA_PATH.into()).map_err(|error| error.to_string())?;
     let tls = crate::drill_client::tls(ca.unwrap_or_default().as_bytes())?;
 
-    let connected = login.ssl_mode(SslMode::Require).connect(tls).await;
+    let connected =
+        login.ssl_mode(SslMode::Require).application_name("ennead-watcher").connect(tls).await;
     let (client, connection) = connected.map_err(|error| with_causes(&error))?;
     tokio::spawn(connection);
 

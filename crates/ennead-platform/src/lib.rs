@@ -17,6 +17,7 @@ pub mod import;
 pub mod leaders;
 pub mod logs;
 pub mod metrics;
+pub mod migrations;
 pub mod new_volumes;
 pub mod node_binary;
 pub mod operation;

@@ -7,7 +7,7 @@ use ennead_terminal::error::{CommandError, chain};
 use ennead_terminal::ui;
 use futures::future::join_all;
 use jiff::Timestamp;
-use jiff::civil::DateTime;
+use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 
 use super::backups::{host, repositories};
@@ -71,16 +71,44 @@ pub async fn target(
     Err(CommandError::failed(message).hint("see `ennead status`"))
 }
 
-/// Parses a time. It is in UTC unless it has an offset.
+/// Parses a time as ennead or psql prints it. It is in UTC unless it has an offset or a zone.
 pub fn parse_time(text: &str, now: Timestamp) -> Result<Timestamp, CommandError> {
-    let in_utc =
-        |time: DateTime| time.to_zoned_datetime(TimeZone::UTC).map(|zoned| zoned.timestamp());
-    let time = text.parse::<Timestamp>().or_else(|_| text.parse::<DateTime>().and_then(in_utc));
+    let time = Pieces::parse(text.trim().trim_end_matches(" UTC")).and_then(|pieces| {
+        let zone = match pieces.to_numeric_offset() {
+            Some(offset) => offset.to_time_zone(),
+            None => pieces.to_time_zone()?.unwrap_or(TimeZone::UTC),
+        };
+        zone.to_timestamp(pieces.date().to_datetime(pieces.time().unwrap_or_default()))
+    });
     let hint =
         "write it as \"2026-12-17 14:05\" in UTC, or with an offset: 2026-12-17T14:05:00+01:00";
     match time {
         Ok(time) if time < now => Ok(time),
         Ok(time) => Err(CommandError::usage(format!("{time} is not in the past")).hint(hint)),
         Err(_) => Err(CommandError::usage(format!("{text:?} is not a time")).hint(hint)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_printed_form_is_read_and_no_zone_is_dropped() {
+        let read = |text| parse_time(text, Timestamp::MAX).ok().map(|it| it.to_string());
+        for text in [
+            "2026-12-17 13:05",
+            "2026-12-17 13:05 UTC",
+            "2026-12-17 13:05:00 UTC",
+            "2026-12-17T13:05:00Z",
+            "2026-12-17 14:05:00.000+01",
+            "2026-12-17 18:35:00+05:30",
+            "2026-12-17T14:05[Europe/Berlin]",
+        ] {
+            assert_eq!(read(text).as_deref(), Some("2026-12-17T13:05:00Z"), "{text}");
+        }
+        for text in ["2026-12-17 14:05 CET", "2026-12-17T14:05[Berlin]"] {
+            assert_eq!(read(text), None, "{text}");
+        }
     }
 }

@@ -43,6 +43,8 @@ pub struct Status {
     pub open_objects: Vec<ennead_database::superuser::Open>,
     /// A sentence for each database with unlogged tables.
     pub unlogged_tables: Vec<String>,
+    /// A sentence for each application whose migration runs, or is missing.
+    pub migrations: Vec<String>,
     /// A sentence about a removal of people or a change of all secrets that is unfinished.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unfinished_lockout: Option<String>,
@@ -178,6 +180,7 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         unused_volumes: unused_volumes(spec, inventory),
         open_objects: Vec::new(),
         unlogged_tables: Vec::new(),
+        migrations: Vec::new(),
         unfinished_lockout: None,
         certificates: Vec::new(),
         api_requests_left: None,

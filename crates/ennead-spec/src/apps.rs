@@ -102,7 +102,7 @@ fn read_app(
         }
     }
 
-    let schedule = table.text("schedule").map(str::to_owned);
+    let (schedule, time_zone) = crate::schedule::read(table);
     if schedule.is_some() && port.is_some() {
         let message = "an application with a port runs all the time, not on a schedule";
         let hint = "remove `port`, or leave out `schedule`";
@@ -148,6 +148,7 @@ fn read_app(
         args: read_args(table),
         retries: read_retries(table),
         schedule,
+        time_zone,
         // `source` is checked last, so that mistakes in the other keys are reported even if it is
         // missing.
         source: source?,

@@ -21,6 +21,7 @@ mod promise;
 mod reference;
 mod risk;
 mod routes;
+mod schedule;
 mod spec;
 mod supabase;
 mod text;

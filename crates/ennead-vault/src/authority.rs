@@ -110,8 +110,10 @@ impl Authority {
 
 impl Leaf {
     /// Returns whether it matches the request, was issued by this CA and is not due for renewal.
+    /// One that is not valid yet comes from a machine whose clock was ahead.
     pub(super) fn is_good(&self, request: &LeafRequest, issuer: u32, now: Timestamp) -> bool {
-        self.request == *request && self.issuer == issuer && !self.life().is_due(now)
+        let is_current = self.not_before <= now && !self.life().is_due(now);
+        self.request == *request && self.issuer == issuer && is_current
     }
 }
 

@@ -209,7 +209,7 @@ fn reads_avoid_replicas_that_are_behind() {
 
 #[test]
 fn cancelled_migrations_stop_and_pools_get_new_settings() {
-    run_in_image("sessions.py", &[]);
+    run_in_image("sessions.py", &["../ennead-components/src/postgres/templates/config.yml"]);
 }
 
 #[test]

@@ -115,6 +115,16 @@ class Migrations(unittest.TestCase):
         migration.join()
         self.assertTrue(recorded(5))
 
+    def test_one_that_keeps_its_lock_is_cancelled_and_not_repeated(self):
+        sql("CREATE TABLE held ()")
+        ends = []
+        migration = threading.Thread(target=lambda: ends.append(migrate(51, "ALTER TABLE held ADD n int; SELECT pg_sleep(90)")[0]))
+        migration.start()
+        wait_for("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+        sql("SET statement_timeout = '60s'; TABLE public.held", role="postgres")
+        migration.join()
+        self.assertEqual((ends, recorded(51)), (["Blocks"], ""))
+
     def test_one_that_catches_errors_does_not_miss_its_cancellation(self):
         sql("CREATE TABLE six (n int); INSERT INTO six VALUES (5)")
         text = "UPDATE six SET n = n * 100; DO $$BEGIN ALTER TABLE six ADD vat int; EXCEPTION WHEN OTHERS THEN END$$"

@@ -2,6 +2,7 @@
 import json
 import os
 import pathlib
+import re
 import subprocess
 import unittest
 
@@ -91,6 +92,19 @@ class Migrations(unittest.TestCase):
         self.assertNotEqual(migration.wait(), 0)
         self.assertEqual(sql("SELECT amount, (SELECT count(*) FROM versions) FROM prices"), "500|0")
 
+    def test_a_lock_that_is_held_counts_even_if_each_client_gives_up_sooner(self):
+        sql("CREATE TABLE accounts AS SELECT generate_series(1, 2) AS id")
+        for change, visit in [("ALTER TABLE accounts ADD x int", "TABLE accounts"), ("UPDATE accounts SET id = id", "UPDATE accounts SET id = 3")]:
+            start(self, "psql", "-Xqc", f"{change}; SELECT pg_sleep(90)", MIGRATOR)
+            wait_for("1", lambda: sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
+            watch = lambda: ask({"Watch": {"lock_timeout_s": 2}})
+            self.assertEqual(watch(), [], "it holds up nobody yet")
+
+            visits = start(self, "psql", "-Xq", DIRECT, "--command=SET lock_timeout = 500", *[f"--command={visit}"] * 100)
+            self.assertEqual(wait_until("it is found", watch), [f"it held a lock on public.accounts, in `{change}; SELECT pg_sleep(90)`"])
+            self.assertEqual(ask("EndSessions"), [])
+            visits.wait()
+
     def test_a_stamp_keeps_the_comment_and_ends_with_a_restore(self):
         stamps = lambda: ask("Describe")["stamps"]
         comment = lambda: sql("SELECT shobj_description(oid, 'pg_database') FROM pg_database WHERE datname = 'shop'")
@@ -148,6 +162,18 @@ class Pools(unittest.TestCase):
         self.change("SET ROLE NONE; ALTER ROLE shop_0000001 SET timezone = 'Europe/Paris'", "31|Europe/Paris|5MB")
         sql("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'watcher'", "postgres")
         self.change("ALTER DATABASE shop RESET ALL", "1|Europe/Paris|4MB")
+
+    def test_a_query_ends_when_its_client_is_gone(self):
+        setting = re.search("client_connection_check_interval: (.*)", pathlib.Path("/srv/config.yml").read_text())[1]
+        sql(f"ALTER SYSTEM SET client_connection_check_interval = '{setting}'; SELECT pg_reload_conf()", "postgres")
+        sleeping = lambda: sql("SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(300)'")
+        clients = [start(self, "psql", "-XqAtc", "SELECT pg_sleep(300)", url) for url in [DIRECT, POOLED]]
+        wait_for("2", sleeping)
+
+        for client in clients:
+            client.kill()
+
+        wait_for("0", sleeping)
 
     def test_no_client_is_cut_and_other_databases_are_left_alone(self):
         self.renew()

@@ -13,3 +13,13 @@ groups:
         annotations:
           summary: "the disk of {{ $labels.instance }} is so full that its pods will soon be evicted"
           runbook: "`ennead ssh {{ $labels.instance }} -- du -xhd2 /var` shows what fills it"
+      - alert: AppLogFlood
+        # A counter begins with its first dropped lines, so a new one counts too.
+        expr: >-
+          sum by (app) (ennead_app_log_lines_dropped_total
+          unless ennead_app_log_lines_dropped_total == ennead_app_log_lines_dropped_total offset 5m)
+        keep_firing_for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.app }} logs too fast, and has lost {{ $value | humanize }} lines"
+          runbook: "`ennead logs {{ $labels.app }} --since 15m` shows the lines that were kept; make it log less"

@@ -16,3 +16,13 @@ tests:
       - expr: ALERTS{alertstate="firing"}
         eval_time: 5m
         exp_samples: [{ labels: 'ALERTS{alertname="WorkerDiskLow", alertstate="firing", instance="a1", severity="critical"}', value: 1 }]
+  - name: a short flood names its application, and ends
+    interval: 1m
+    input_series:
+      - { series: 'ennead_app_log_lines_dropped_total{instance="w1", app="shop"}', values: "_ 9000x20" }
+    alert_rule_test:
+      - { alertname: AppLogFlood, eval_time: 15m, exp_alerts: [] }
+    promql_expr_test:
+      - expr: ALERTS{alertname="AppLogFlood"}
+        eval_time: 3m
+        exp_samples: [{ labels: 'ALERTS{alertname="AppLogFlood", alertstate="firing", app="shop", severity="warning"}', value: 1 }]

@@ -21,6 +21,10 @@ use crate::status::{observed, warnings};
 use crate::{Component, Context, Declaration};
 
 pub const NAME: &ComponentName = components::KUBELET;
+/// How many lines a second each application may log on one worker, apart from bursts.
+pub const LOG_LINES_PER_S: u64 = 250;
+/// Has the number of lines that each application has lost to that limit, as JSON.
+pub const DROPPED_LINES_PATH: &str = "/run/ennead-containers/counts/dropped.json";
 
 pub static COMPONENT: Component = Component {
     // Pods reach the database through the pooler.

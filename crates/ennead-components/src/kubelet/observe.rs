@@ -1,5 +1,7 @@
 //! Observes which containers have lost a process for lack of memory. Kubernetes reports that only
-//! if the whole container ends.
+//! if the whole container ends. Also reads how many lines of their logs were dropped.
+
+use std::collections::BTreeMap;
 
 use ennead_host::{Command, Host};
 use serde::{Deserialize, Serialize};
@@ -11,6 +13,7 @@ use crate::status::{InstanceStatus, Metrics};
 #[serde(default)]
 pub(super) struct Status {
     out_of_memory: Vec<Kills>,
+    dropped_lines: BTreeMap<String, u64>,
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -21,16 +24,20 @@ struct Kills {
 }
 
 pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
+    let dropped = host.read(super::DROPPED_LINES_PATH.into()).await?.unwrap_or_default();
+    let dropped_lines = serde_json::from_slice(&dropped).unwrap_or_default();
+
     // The files of cgroup v2 and v1. grep fails if it finds nothing, or if a group ends meanwhile.
     let files = ["--include=memory.events", "--include=memory.oom_control"];
     let grep = Command::new("grep").args(files).args(["-rs", "^oom_kill [1-9]", "/sys/fs/cgroup"]);
     let counters = host.run(&grep).await?.stdout_text();
     if !counters.contains("kubepods") {
-        return Ok(Status::default());
+        return Ok(Status { dropped_lines, ..Status::default() });
     }
 
     let logs = host.run_ok(&Command::new("ls").args(["/var/log/containers"])).await?.stdout_text();
-    Ok(Status { out_of_memory: logs.lines().filter_map(|log| kills(log, &counters)).collect() })
+    let out_of_memory = logs.lines().filter_map(|log| kills(log, &counters)).collect();
+    Ok(Status { out_of_memory, dropped_lines })
 }
 
 /// `log` is `POD_NAMESPACE_CONTAINER-ID.log`. A container has the name of its application, and the
@@ -47,6 +54,9 @@ impl InstanceStatus for Status {
         for Kills { app, container, count } in &self.out_of_memory {
             let labels = [("app", app.as_str()), ("container", container.as_str())];
             to.add("ennead_app_memory_kills_total", &labels, count);
+        }
+        for (app, count) in &self.dropped_lines {
+            to.add("ennead_app_log_lines_dropped_total", &[("app", app)], count);
         }
     }
 }

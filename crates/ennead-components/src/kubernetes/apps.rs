@@ -38,6 +38,9 @@ pub struct Origin {
     pub has_changes: bool,
     /// The person or the deploy key.
     pub by: String,
+    /// The abbreviated hashes of the commits before it, as far as they are known.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ancestors: Vec<String>,
 }
 
 impl Origin {

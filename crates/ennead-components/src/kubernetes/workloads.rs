@@ -61,6 +61,11 @@ pub trait Workload: Object + Sync {
 
     /// Returns where its version comes from; empty if an older ennead deployed it.
     fn origin(&self) -> Origin {
+        Origin { ancestors: Vec::new(), ..self.lineage() }
+    }
+
+    /// Like [`Self::origin`], with the commit's ancestors.
+    fn lineage(&self) -> Origin {
         let of_pods = self.template().annotations().get(ORIGIN);
         let text = of_pods.map(String::as_str).or(self.annotation(ORIGIN));
         text.and_then(|it| serde_json::from_str(it).ok()).unwrap_or_default()

@@ -9,4 +9,4 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} clients wait for a connection to the database on {{ $labels.instance }}"
-          runbook: "`ennead psql` and `SELECT * FROM pg_stat_activity` show what holds the connections"
+          runbook: "`ennead database sessions` shows what holds the connections"

@@ -68,7 +68,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "the replica on {{ $labels.instance }} has not replayed what the primary wrote a minute ago"
-          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u patroni -n 50`; a long query may hold it up"
+          runbook: "`ennead ssh {{ $labels.instance }} -- journalctl -u patroni -n 50`; `ennead database sessions --node {{ $labels.instance }}` shows a long query that holds it up"
       - alert: ConnectionsFull
         expr: sum by (instance) (pg_stat_database_numbackends) / on (instance) (pg_settings_max_connections / 2.5) > 0.80
         for: 1m
@@ -76,7 +76,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $value | humanizePercentage }} of the connections to PostgreSQL on {{ $labels.instance }} are taken"
-          runbook: "`ennead psql` and `SELECT * FROM pg_stat_activity` show by whom; applications should connect through the pooler"
+          runbook: "`ennead database sessions --node {{ $labels.instance }}` shows by whom; applications should connect through the pooler"
       - alert: DatabaseNearItsLimit
         expr: max by (database) (ennead_database_connections_used_ratio) >= 0.80
         keep_firing_for: 5m
@@ -99,7 +99,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "a transaction of {{ $labels.usename }} in {{ $labels.datname }} on {{ $labels.instance }} has run for {{ $value | humanizeDuration }}"
-          runbook: "`ennead database queries --node {{ $labels.instance }}` shows it, and whom it blocks; `SELECT pg_terminate_backend(PID)` ends it"
+          runbook: "`ennead database sessions --node {{ $labels.instance }}` shows it first, and who waits for it; add `--end PID` to end it"
       - alert: SlowQuery
         # Its calls take over 100 ms on average, and together 12 s of a minute. A call counts when it ends, and then for
         # one minute, so a migration's long statement does not last for two.
@@ -119,7 +119,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "half of the transaction IDs are used up: vacuum does not finish, and writes will stop"
-          runbook: "`ennead psql`: end old transactions (`pg_stat_activity`, `pg_prepared_xacts`) and unused slots (`pg_replication_slots`), then `VACUUM`"
+          runbook: "end old transactions on each database node with `ennead database sessions --node NODE`; in `ennead psql`, end prepared ones (`pg_prepared_xacts`) and unused slots (`pg_replication_slots`), then `VACUUM`"
       - alert: ChecksumFailed
         expr: max by (instance, database) (ennead_checksum_failures) > 0
         keep_firing_for: 5m

@@ -142,8 +142,8 @@ impl Status {
         for Blocker { pid, database, open_s } in &self.blockers {
             found.push(format!(
                 "the session {pid} blocks queries in {database}, with a transaction that has been \
-                 open for {open_s} s; `ennead database queries --node {node}` shows it, and \
-                 `SELECT pg_terminate_backend({pid})` in `ennead psql` ends it"
+                 open for {open_s} s; `ennead database sessions --node {node}` shows it, and with \
+                 `--end {pid}` ends it"
             ));
         }
         for (database, share) in &self.shares {

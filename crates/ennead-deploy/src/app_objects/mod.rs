@@ -233,7 +233,7 @@ fn cron_job(release: &Release<'_>, schedule: &str) -> Item {
 
     let spec = CronJobSpec {
         schedule: schedule.to_owned(),
-        time_zone: Some("Etc/UTC".into()),
+        time_zone: Some(release.app.time_zone.as_deref().unwrap_or("Etc/UTC").into()),
         concurrency_policy: Some("Forbid".into()),
         job_template: JobTemplateSpec { spec: Some(run), metadata: None },
         ..Default::default()

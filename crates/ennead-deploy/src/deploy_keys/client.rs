@@ -26,7 +26,7 @@ use crate::{find, image, origin};
 /// each. Returns the node's exit status. A key may not prune.
 pub async fn deploy(
     global: &Global,
-    Options { apps: names, prune, migrate, .. }: Options<'_>,
+    Options { apps: names, prune, migrate, permits, .. }: Options<'_>,
     client: &Client,
     on_deployed: impl Fn(&AppName),
 ) -> Result<u8, CommandError> {
@@ -67,7 +67,8 @@ pub async fn deploy(
         let digest = tell_while(&format!("pushing {}", app.name), pushing).await?;
 
         let origin = origin::of(&global.spec, app).await;
-        let request = Request::Deploy { app: Box::new(app.clone()), digest, origin, migrate };
+        let request =
+            Request::Deploy { app: Box::new(app.clone()), digest, origin, migrate, permits };
         match client.ask(&request).await? {
             0 => on_deployed(&app.name),
             status => return Ok(status),

@@ -20,9 +20,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use super::uses::Use;
 use super::{Grant, Request, VERSION, id, images, require_same_version};
+use crate::ancestry::{ANCESTORS_MAX, HASH_DIGITS};
 use crate::cluster::{Cluster, logs_command, open_here};
 use crate::listing::{self, Listed};
-use crate::release::{IfUnchanged, Version};
+use crate::release::{IfUnchanged, Permits, Version};
 use crate::settings::Settings;
 use crate::survey::Survey;
 use crate::versions::{KeptVersion, Versions};
@@ -137,8 +138,8 @@ impl Handler<'_> {
                 return Ok(Answer::HandOver(put));
             }
             Request::Unchanged { digests } => return self.unchanged(&digests).await,
-            Request::Deploy { app, digest, origin, migrate } => {
-                self.deploy(&app, &digest, &origin, migrate).await?;
+            Request::Deploy { app, digest, origin, migrate, permits } => {
+                self.deploy(&app, &digest, &origin, migrate, permits).await?;
             }
             Request::Rollback { app, version } => {
                 let versions = Versions::of(cluster, &app).keeping_settings();
@@ -183,7 +184,12 @@ impl Handler<'_> {
         for (app, digest) in digests {
             let image = registries::name(app, oci::digest(digest)?);
             let settings = Settings::load(self.cluster, app).await?;
-            versions.push(Version { settings, image, origin: Origin::default() });
+            versions.push(Version {
+                settings,
+                image,
+                origin: Origin::default(),
+                permits: Permits::default(),
+            });
         }
         let survey =
             Box::pin(Survey::of(self.cluster, &self.gateway.registries, &versions)).await?;
@@ -196,6 +202,7 @@ impl Handler<'_> {
         digest: &str,
         origin: &Origin,
         migrate: bool,
+        permits: Permits,
     ) -> Result<(), CommandError> {
         let name = &app.name;
         let image = registries::name(name, oci::digest(digest)?);
@@ -207,7 +214,8 @@ impl Handler<'_> {
             let settings = Settings::load(self.cluster, name).await?;
             settings.require_same(app)?;
             let if_unchanged = if migrate { IfUnchanged::Migrate } else { IfUnchanged::Keep };
-            deploy::all(self.cluster, &[Version { settings, image, origin }], if_unchanged).await
+            let version = Version { settings, image, origin, permits };
+            deploy::in_stages(self.cluster, &[vec![version]], if_unchanged).await
         };
         let deployed = self.change(name, command, Box::pin(change)).await;
 
@@ -269,7 +277,11 @@ fn is_connected() -> bool {
 
 /// Returns the origin that a key claims, attributed to the key and without control characters.
 pub(super) fn attributed(claimed: &Origin, grant: &Grant) -> Origin {
-    let commit = claimed.commit.chars().filter(char::is_ascii_hexdigit).take(40).collect();
+    let hash = |text: &String| text.chars().filter(char::is_ascii_hexdigit).take(40).collect();
+    let commit = hash(&claimed.commit);
+    let ancestors =
+        claimed.ancestors.iter().map(hash).filter(|it: &String| it.len() == HASH_DIGITS);
+    let ancestors = ancestors.take(ANCESTORS_MAX).collect();
     let subject = claimed.subject.chars().filter(|it| !it.is_control()).take(200).collect();
-    Origin { commit, subject, by: grant.who(), has_changes: claimed.has_changes }
+    Origin { commit, subject, by: grant.who(), has_changes: claimed.has_changes, ancestors }
 }

@@ -30,6 +30,7 @@ use super::app_objects::manifest::config_map;
 use crate::cluster::Cluster;
 use crate::objects::Kind;
 use crate::one_off::{self, Run};
+use crate::release::Permits;
 
 /// The environment variable with a [`Token`].
 pub const VARIABLE: &str = "ENNEAD_DEPLOY_KEY";
@@ -95,6 +96,8 @@ pub enum Request {
         /// Whether to run a migration that the database has had already.
         #[serde(default)]
         migrate: bool,
+        #[serde(default)]
+        permits: Permits,
     },
     Rollback {
         app: AppName,

@@ -82,7 +82,7 @@ fn only_a_digest_reaches_the_address_of_a_blob() {
 #[test]
 fn a_key_cannot_deploy_under_another_name_or_control_a_terminal() {
     let [commit, subject, by] = ["1a2b --all", "fix\u{1b}[2J\n", "Ann"].map(str::to_owned);
-    let claimed = Origin { commit, subject, has_changes: true, by };
+    let claimed = Origin { commit, subject, has_changes: true, by, ancestors: Vec::new() };
     let origin = gateway::attributed(&claimed, &grant(None));
     assert_eq!(
         [origin.revision(), origin.subject, origin.by],

@@ -73,9 +73,9 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
         }
     };
 
-    tokio::select! {
+    let why = tokio::select! {
         biased;
-        () = migration.until_queries_queue_up() => {}
+        why = migration.until_queries_queue_up() => why,
         job = until_ended => {
             // A statement outlives a client that was killed.
             if job.is_some_and(|job| !job.has_succeeded())
@@ -85,11 +85,11 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
             }
             return;
         }
-    }
+    };
 
     // The job stays, so that the next deploy reports it.
-    tracing::warn!(%app, "cancelling the migration: queries queued up while it waited for a lock");
-    let is_marked = migration.cancel().await;
+    tracing::warn!(%app, "cancelling the migration: {why}");
+    let is_marked = migration.cancel(&why).await;
     migration.stop().await;
     if is_marked {
         return;
@@ -97,7 +97,7 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
 
     let marked = wait_until(MARK_MAX, PAUSE, || async {
         let is_gone = own_job().await.map_err(|error| error.message)?.is_none();
-        if is_gone || migration.mark().await {
+        if is_gone || migration.mark(&why).await {
             return Ok(());
         }
         Err("the job is not marked yet".to_owned())

@@ -1,11 +1,13 @@
 //! Sends requests, and retries them where that is safe.
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 use ennead_host::clock::{Stopwatch, pause_for};
 use reqwest::Method;
+use reqwest::header::DATE;
 use reqwest::header::HeaderMap;
+use reqwest::header::HeaderValue;
 use secrecy::SecretString;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -29,6 +31,8 @@ struct Shared {
     endpoint: String,
     policy: RetryPolicy,
     budget: Budget,
+    /// The header `Date` of the last response.
+    date: Mutex<Option<HeaderValue>>,
 }
 
 impl fmt::Debug for Client {
@@ -172,7 +176,15 @@ impl Client {
         policy: RetryPolicy,
     ) -> Self {
         let (connection, endpoint) = (Box::new(connection), endpoint.to_owned());
-        Self { shared: Arc::new(Shared { connection, endpoint, policy, budget: Budget::new() }) }
+        Self {
+            shared: Arc::new(Shared {
+                connection,
+                endpoint,
+                policy,
+                budget: Budget::new(),
+                date: Mutex::default(),
+            }),
+        }
     }
 
     /// Returns the API's address.
@@ -188,6 +200,12 @@ impl Client {
     /// response.
     pub fn requests_left(&self) -> (u64, u64) {
         self.budget().remaining()
+    }
+
+    /// Returns the cloud's time at its last response, as HTTP writes dates.
+    pub fn last_date(&self) -> Option<String> {
+        let date = self.shared.date.lock().unwrap_or_else(PoisonError::into_inner);
+        Some(date.as_ref()?.to_str().ok()?.to_owned())
     }
 
     pub(super) fn budget(&self) -> &Budget {
@@ -241,6 +259,8 @@ impl Client {
             };
 
         self.budget().learn(&headers);
+        *self.shared.date.lock().unwrap_or_else(PoisonError::into_inner) =
+            (&headers).get(DATE).cloned();
         at.correlation = correlation(&headers);
         let took_ms = watch.elapsed().as_millis();
         tracing::trace!(method = at.method, path = at.path, status, took_ms);

@@ -3,16 +3,21 @@
 
 mod entries;
 mod kind;
+mod limits;
 
+use std::collections::BTreeMap;
 use std::io::{self, BufRead as _};
 use std::os::unix::net::UnixDatagram;
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::Duration;
 
+use ennead_components::kubelet::DROPPED_LINES_PATH;
 use ennead_host::clock::Stopwatch;
+use ennead_host::files;
 use jiff::Timestamp;
 
 use self::entries::{Entries, Entry, Line};
+use self::limits::Limits;
 
 const JOURNAL: &str = "/run/systemd/journal/socket";
 /// An entry waits at least this long for its next line.
@@ -34,21 +39,48 @@ pub fn run() -> io::Result<()> {
         io::stdin().lock().split(b'\n').try_for_each(|line| sender.send(line))
     });
 
+    let (mut limits, mut reported) = (Limits::default(), BTreeMap::new());
     let mut ticked = Stopwatch::start();
     loop {
         match lines.recv_timeout(TICK) {
-            Ok(line) => entries.add(&parse(&String::from_utf8_lossy(&line?))),
+            Ok(line) => {
+                let line = line?;
+                let text = String::from_utf8_lossy(&line);
+                let line = parse(&text);
+                if limits.admit(app_of(line.file), line.at_ms) {
+                    entries.add(&line);
+                }
+            }
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => break,
         }
         if ticked.elapsed() >= TICK {
             entries.tick();
+            report(limits.dropped(), &mut reported);
             ticked = Stopwatch::start();
         }
     }
 
     entries.finish();
     Ok(())
+}
+
+/// Leaves the numbers of dropped lines for the node's metrics, if they have changed.
+fn report(dropped: BTreeMap<String, u64>, reported: &mut BTreeMap<String, u64>) {
+    if dropped == *reported {
+        return;
+    }
+    if let Err(error) =
+        files::write(DROPPED_LINES_PATH.into(), serde_json::json!(dropped).to_string())
+    {
+        tracing::warn!(%error, "dropped lines are not counted");
+    }
+    *reported = dropped;
+}
+
+/// Returns the container's name in `/var/log/pods/NAMESPACE_POD_UID/CONTAINER/0.log`.
+fn app_of(file: &str) -> &str {
+    file.rsplit('/').nth(1).unwrap_or("container")
 }
 
 /// Parses `FILE TIME STREAM TAG TEXT`. After a power cut, a line may lack some of these.
@@ -64,10 +96,8 @@ fn parse(line: &str) -> Line<'_> {
 /// Returns an entry in the journal's native protocol. The text follows its length, so it cannot
 /// add fields.
 fn datagram(entry: &Entry) -> Vec<u8> {
-    // /var/log/pods/NAMESPACE_POD_UID/CONTAINER/0.log
-    let mut directories = entry.file.rsplit('/').skip(1);
-    let name = directories.next().unwrap_or("container");
-    let pod = directories.next().and_then(|it| it.split('_').nth(1)).unwrap_or_default();
+    let name = app_of(&entry.file);
+    let pod = entry.file.rsplit('/').nth(2).and_then(|it| it.split('_').nth(1)).unwrap_or_default();
 
     let priority = entry.level as u8;
     let fields = format!("POD={pod}\nSYSLOG_IDENTIFIER={name}\nPRIORITY={priority}\nMESSAGE\n");

@@ -10,6 +10,7 @@ mod lock;
 mod net;
 mod offline_cache;
 mod out_of_use;
+mod own_clock;
 mod preflight;
 mod server_types;
 mod spec;
@@ -58,6 +59,7 @@ pub use spec::{Checked, check_spec, cloud_access};
 use tokio_util::sync::CancellationToken;
 pub use vault::{OperatorVault, certificate_findings, vault_error};
 
+use crate::VersionRule;
 use crate::progress::{WalkView, tell_while};
 use crate::{Global, paths};
 
@@ -281,6 +283,10 @@ impl Session {
     /// Uses the cloud's response, unless the platform has different secrets from this vault.
     fn accept(&self, mut cloud: CloudInventory) -> Result<Inventory, CommandError> {
         self.require_version(&cloud)?;
+        // Emergencies cannot wait for the clock, and commands that only look do no harm.
+        if matches!(self.global.version_rule, VersionRule::Same | VersionRule::Upgrade) {
+            own_clock::require_right(clock::now(), self.client.last_date().as_deref())?;
+        }
         let vault = self.operator_vault.path();
         if let Some((_, key)) = cloud.ssh_keys.get_mut(&ssh_key_name(&self.spec.platform)) {
             if is_same_key(key, self.vault.former_operator_public_key()) {

@@ -6,6 +6,7 @@ use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
 use ennead_deploy::one_off::Run;
 use ennead_deploy::plan::Options;
+use ennead_deploy::release::Permits;
 use ennead_model::{AppName, PersonName};
 
 /// Arguments of `deploy`.
@@ -20,6 +21,15 @@ pub(crate) struct DeployArgs {
     /// Run migrations even if they have already run
     #[arg(long)]
     pub(crate) migrate: bool,
+    /// Run no migrations, as when the database is ahead of an older source
+    #[arg(long, conflicts_with = "migrate")]
+    pub(crate) no_migrate: bool,
+    /// Let queries wait for a migration, instead of cancelling it
+    #[arg(long)]
+    pub(crate) allow_blocking: bool,
+    /// Replace a version that was built from a newer commit
+    #[arg(long)]
+    pub(crate) allow_older: bool,
     /// Do not test whether the applications' keys can access the backup bucket
     #[arg(long)]
     pub(crate) allow_open_backups: bool,
@@ -34,7 +44,12 @@ pub(crate) struct DeployArgs {
 impl DeployArgs {
     pub(crate) fn options(&self) -> Options<'_> {
         let Self { prune, allow_open_backups, migrate, dry_run, .. } = *self;
-        Options { apps: &self.apps, prune, allow_open_backups, migrate, dry_run }
+        let permits = Permits {
+            no_migration: self.no_migrate,
+            blocking: self.allow_blocking,
+            older: self.allow_older,
+        };
+        Options { apps: &self.apps, prune, allow_open_backups, migrate, permits, dry_run }
     }
 }
 

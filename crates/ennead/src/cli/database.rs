@@ -16,6 +16,8 @@ pub(crate) enum DatabaseCommand {
     List,
     /// Show the queries that take the most time, those that run now, and who blocks whom
     Queries(QueriesArgs),
+    /// List the sessions of an instance, or end one
+    Sessions(SessionsArgs),
     /// Create a database and its user, and print the connection string
     Create {
         /// Name of the database and its user
@@ -71,6 +73,20 @@ pub(crate) struct QueriesArgs {
     pub(crate) id: Option<i64>,
     /// Print the queries and sessions as JSON
     #[arg(long)]
+    pub(crate) json: bool,
+}
+
+/// Arguments of `database sessions`.
+#[derive(Debug, Args)]
+pub(crate) struct SessionsArgs {
+    /// The node to ask; default: the primary
+    #[arg(long, value_parser = NodeName::from_str)]
+    pub(crate) node: Option<NodeName>,
+    /// End this session; each node numbers its own, so it needs --node
+    #[arg(long, value_name = "PID", requires = "node")]
+    pub(crate) end: Option<u32>,
+    /// Print JSON
+    #[arg(long, conflicts_with = "end")]
     pub(crate) json: bool,
 }
 

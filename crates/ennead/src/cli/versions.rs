@@ -88,6 +88,7 @@ fn of_database(command: &DatabaseCommand) -> VersionRule {
     match command {
         DatabaseCommand::List
         | DatabaseCommand::Queries(_)
+        | DatabaseCommand::Sessions(_)
         | DatabaseCommand::Export { .. }
         | DatabaseCommand::Tunnel { .. } => Any,
         DatabaseCommand::Switchover { .. }

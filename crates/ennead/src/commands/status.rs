@@ -58,9 +58,10 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
         status.certificates = session.vault().certificate_findings(clock::now());
         status.unfinished_lockout = session.vault().lockout().map(Lockout::reminder);
         if let Some(primary) = primary(&inventory) {
-            (status.open_objects, status.unlogged_tables) = tokio::join!(
+            (status.open_objects, status.unlogged_tables, status.migrations) = tokio::join!(
                 supabase::open_objects(&session, primary),
-                unlogged::warnings(&session, primary)
+                unlogged::warnings(&session, primary),
+                ennead_platform::migrations::warnings(&session, primary)
             );
         }
         add_alerts(&session, &inventory, &mut status).await;
@@ -296,7 +297,7 @@ fn component_text(component: &ComponentStatus) -> Option<Cell> {
 fn print_warnings(status: &Status) {
     let mut warnings: BTreeSet<String> = status.away_from_home.iter().cloned().collect();
     warnings.extend(status.unused_volumes.iter().cloned());
-    warnings.extend(status.unlogged_tables.iter().cloned());
+    warnings.extend(status.unlogged_tables.iter().chain(&status.migrations).cloned());
     warnings.extend(status.unfinished_lockout.clone());
     for node in &status.nodes {
         for instance in &node.components {

@@ -121,6 +121,8 @@ postgresql:
     tcp_keepalives_idle: 60
     tcp_keepalives_interval: 10
     tcp_keepalives_count: 3
+    # Otherwise, a query runs on after its client has hung up, and keeps its connection and its locks.
+    client_connection_check_interval: 1s
     # For replicas. Logical readers have their own, from `ALTER ROLE ALL`.
     wal_sender_timeout: 10s
     wal_receiver_timeout: 10s

@@ -14,6 +14,8 @@ pub enum Failure {
     RolledBack(String),
     /// The same, because a table stays locked.
     StaysLocked,
+    /// The same, because queries have waited for a lock that it held.
+    Blocks(String),
     /// A part of it may be committed.
     Unknown(String),
 }
@@ -58,7 +60,7 @@ pub(super) fn read(output: &Output) -> Result<(), Failure> {
 /// Returns the error for a migration that has failed.
 pub(super) fn explain(migration: &Migration, failure: &Failure) -> CommandError {
     let (stderr, last_hint) = match failure {
-        Failure::RolledBack(stderr) => (stderr.as_str(), NOT_APPLIED),
+        Failure::RolledBack(stderr) | Failure::Blocks(stderr) => (stderr.as_str(), NOT_APPLIED),
         Failure::StaysLocked => ("", NOT_APPLIED),
         Failure::Unknown(stderr) => (stderr.as_str(), PARTLY_APPLIED),
     };
@@ -77,6 +79,13 @@ pub(super) fn explain(migration: &Migration, failure: &Failure) -> CommandError 
         _ if matches!(failure, Failure::StaysLocked) => {
             failed("", "it was cancelled while it waited for a lock")
                 .hint("a long transaction uses the table; try again when it has ended")
+        }
+        found if matches!(failure, Failure::Blocks(_)) => {
+            let place = found.map_or_default(|(line, ..)| format!(":{line}"));
+            failed(&place, "it was cancelled, because queries waited for a lock that it held").hint(
+                "give the change of the schema a file of its own, fill columns in small batches, and \
+                 build indexes CONCURRENTLY; `ennead deploy --allow-blocking` lets queries wait instead",
+            )
         }
         None => failed("", &stderr),
         Some((line, code, why)) => {

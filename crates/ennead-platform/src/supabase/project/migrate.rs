@@ -40,6 +40,13 @@ const WATCH: &str = r"SET ROLE NONE;
 SELECT pg_terminate_backend(pid) FROM pg_stat_activity JOIN pg_locks USING (pid)
 WHERE usename = session_user AND application_name = :'ennead_session' AND locktype <> 'advisory'
 AND waitstart < now() - interval '3 s' \watch 0.25";
+/// Ends a migration that holds a lock for which another role's query has waited. That is before
+/// the timeout of `anon`, so that the query still succeeds.
+const WATCH_HELD: &str = r"SET ROLE NONE;
+SELECT pg_terminate_backend(pid) FROM pg_stat_activity own
+WHERE usename = session_user AND application_name = :'ennead_session' AND CASE WHEN wait_event_type IS DISTINCT FROM 'Lock' THEN pid IN (
+    SELECT unnest(pg_blocking_pids(pid)) FROM pg_locks JOIN pg_stat_activity USING (pid) WHERE usename <> session_user
+    AND locktype <> 'advisory' AND mode <> 'ShareUpdateExclusiveLock' AND waitstart < now() - interval '2.5 s') END \watch 0.25";
 
 #[derive(Serialize, Deserialize)]
 pub struct Order {
@@ -47,6 +54,9 @@ pub struct Order {
     /// The text that is recorded, and the one that runs in its place.
     pub(super) original: String,
     pub(super) adapted: String,
+    /// Whether queries may queue up behind it.
+    #[serde(default)]
+    pub(super) may_block: bool,
 }
 
 impl From<HostError> for Failure {
@@ -60,16 +70,26 @@ pub async fn run(order: &Order, login: &[String]) -> Result<(), Failure> {
     let client = Client::prepare(order, login);
     let client = client.map_err(|error| Failure::RolledBack(with_causes(&error)))?;
 
-    let cancelled = AtomicBool::new(false);
+    let (cancelled, has_blocked) = (AtomicBool::new(false), AtomicBool::new(false));
     let watch = async {
-        // If the watcher fails, the migration must not be cut off.
-        let _ = client.psql(&["--file=watch"], b"t\n", &cancelled).await;
+        if !order.may_block {
+            // If a watcher fails, the migration must not be cut off.
+            let _ = tokio::join!(
+                client.psql(&["--file=watch"], b"t\n", &cancelled),
+                client.psql(&["--file=watch-held"], b"t\n", &has_blocked)
+            );
+        }
         std::future::pending().await
     };
-    tokio::select! {
+    let result = tokio::select! {
         biased;
         never = watch => never,
         result = client.retry(&cancelled) => result,
+    };
+
+    match result {
+        Err(Failure::RolledBack(error)) if has_blocked.into_inner() => Err(Failure::Blocks(error)),
+        result => result,
     }
 }
 
@@ -89,6 +109,7 @@ impl Client {
         files::write(&directory.join("migration"), &order.adapted)?;
         files::write(&directory.join("after"), AFTER)?;
         files::write(&directory.join("watch"), WATCH)?;
+        files::write(&directory.join("watch-held"), WATCH_HELD)?;
 
         let stem = order.file.strip_suffix(".sql").unwrap_or(&order.file);
         let (version, name) = stem.split_once('_').unwrap_or((stem, stem));

@@ -69,6 +69,7 @@ impl Project {
         &self,
         session: &Session,
         primary: &NodeName,
+        may_block: bool,
         cancel: &CancellationToken,
     ) -> Result<(), CommandError> {
         let owner = Owner { session, primary, role: owner(session, primary, &database()).await? };
@@ -83,7 +84,7 @@ impl Project {
         // The files before one that fails get their settings too.
         let (mut left, mut migrated) = (pending.as_slice(), Ok(()));
         while let [migration, later @ ..] = left {
-            migrated = owner.apply(migration, cancel).await;
+            migrated = owner.apply(migration, may_block, cancel).await;
             if migrated.is_err() {
                 break;
             }
@@ -218,6 +219,7 @@ impl Owner<'_> {
     async fn apply(
         &self,
         migration: &Migration,
+        may_block: bool,
         cancel: &CancellationToken,
     ) -> Result<(), CommandError> {
         if cancel.is_cancelled() {
@@ -227,7 +229,7 @@ impl Owner<'_> {
 
         self.prepare_extensions(migration).await?;
         self.allow_settings(migration).await?;
-        self.migrate(migration).await?;
+        self.migrate(migration, may_block).await?;
 
         let replaced = migration.replaces.len();
         if replaced > 0 {
@@ -236,12 +238,12 @@ impl Owner<'_> {
         Ok(())
     }
 
-    async fn migrate(&self, migration: &Migration) -> Result<(), CommandError> {
+    async fn migrate(&self, migration: &Migration, may_block: bool) -> Result<(), CommandError> {
         let applying = format!("supabase: applying {}", migration.file);
         say_with_time(&applying);
 
         let (file, original) = (migration.file.clone(), migration.text.clone());
-        let order = migrate::Order { file, original, adapted: migration.adapted() };
+        let order = migrate::Order { file, original, adapted: migration.adapted(), may_block };
         let script = Agent::MigrateProject.command().args([
             "--",
             "--host",

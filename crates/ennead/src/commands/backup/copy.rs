@@ -9,8 +9,9 @@ use ennead_components::backup::restore::partial::{Cause, End, Failure, Ticket};
 use ennead_components::backup::restore::partial_order::{Make, Wanted};
 use ennead_components::backup::wal::archive::Target;
 use ennead_database::Text;
+use ennead_deploy::migration::name_those_since;
 use ennead_host::clock;
-use ennead_model::NodeName;
+use ennead_model::{App, DatabaseName, NodeName};
 use ennead_platform::Global;
 use ennead_platform::backups::copy_nodes;
 use ennead_platform::copy::{copy_of, find};
@@ -84,6 +85,20 @@ pub(super) async fn run(
     partial_restore::require_support(session, &nodes.iter().chain(&primary).collect::<Vec<_>>())
         .await?;
 
+    let named = table
+        .as_ref()
+        .and_then(TableArgument::database)
+        .or(args.database.as_ref().map(DatabaseName::as_str));
+    let is_affected = |app: &App| {
+        let is_named =
+            app.database.is_some() && named.is_none_or(|it| app.database_name() == Some(it));
+        is_named && is_partial && args.new_name.is_none()
+    };
+    // The time of an existing copy is not known here.
+    let ask_for_deploys =
+        || name_those_since(session, time.or(Some(Timestamp::UNIX_EPOCH)), is_affected);
+    ask_for_deploys().await;
+
     let object = match (&primary, &args.database, &table) {
         (Some(node), Some(name), _) => Some(database::confirmed(session, node, name, args).await?),
         (Some(node), _, Some(table)) => {
@@ -103,7 +118,9 @@ pub(super) async fn run(
     } else {
         until_ctrl_c(Box::pin(restore.with_new_copy(lock, &nodes, busy, target))).await?
     };
-    outcome::show(end, is_partial)
+    let exit = outcome::show(end, is_partial)?;
+    ask_for_deploys().await;
+    Ok(exit)
 }
 
 /// Returns the command in a form that is the same each time.

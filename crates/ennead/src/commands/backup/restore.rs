@@ -1,6 +1,7 @@
 //! `ennead restore`: chooses what to restore, and restores the whole database cluster.
 
 use ennead_components::backup::restore::cluster::goal;
+use ennead_deploy::migration::name_those_since;
 use ennead_host::clock;
 use ennead_model::components;
 use ennead_planner::plan::restores;
@@ -57,7 +58,9 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
         }
     }
 
+    let ask_for_deploys = || name_those_since(&session, time, |app| app.database.is_some());
     if restores(&plan) {
+        ask_for_deploys().await;
         confirm(&session.spec().platform, args, time, now)?;
     } else {
         let goal = goal(target);
@@ -69,6 +72,7 @@ pub(crate) async fn run(global: &Global, args: &RestoreArgs) -> Result<Exit, Com
 
     execute(&session, &plan, target, &cancelled_by_ctrl_c()?).await?;
     drop(lock);
+    ask_for_deploys().await;
     Ok(Exit::Done)
 }
 

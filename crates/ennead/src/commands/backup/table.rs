@@ -19,6 +19,10 @@ pub(super) struct TableArgument {
 }
 
 impl TableArgument {
+    pub(super) fn database(&self) -> Option<&str> {
+        self.database.as_ref().map(Identifier::as_str)
+    }
+
     pub(super) fn parse(text: &str) -> Result<Self, CommandError> {
         let parts: Result<Vec<Identifier>, _> = text.split('.').map(Identifier::new).collect();
         let (database, schema, name) = match parts.as_deref() {

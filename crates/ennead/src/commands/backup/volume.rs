@@ -4,6 +4,7 @@ use camino::{Utf8Component, Utf8Path};
 use ennead_components::volume_backup::{Backup, Kind, Restore};
 use ennead_components::volumes::backup_unit;
 use ennead_database::superuser::Request;
+use ennead_deploy::migration::name_those_since;
 use ennead_deploy::versions::wait_for_users;
 use ennead_host::{Command, clock};
 use ennead_model::{Fleet, VolumeName};
@@ -155,6 +156,7 @@ async fn restore_backup(
         );
     }
 
+    name_those_since(session, Some(time), |app| app.volumes.contains_key(volume)).await;
     require_name(volume.as_str(), args.confirm.as_deref())?;
 
     let request = Restore { volume: volume.clone(), backup: Some(id), path };

@@ -3,6 +3,7 @@
 mod import;
 mod manage;
 mod queries;
+mod sessions;
 
 use std::process::ExitCode;
 
@@ -93,6 +94,9 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
         DatabaseCommand::Import(args) => return import::run(&open(&args.name).await?, args).await,
         DatabaseCommand::List => manage::list(&Session::open(global).await?).await?,
         DatabaseCommand::Queries(args) => queries::run(&Session::open(global).await?, args).await?,
+        DatabaseCommand::Sessions(args) => {
+            sessions::run(&Session::open(global).await?, args).await?
+        }
         DatabaseCommand::Export { name } => manage::export(&open(name).await?, name).await?,
         DatabaseCommand::Tunnel { name, write } => {
             manage::tunnel(&open(name).await?, name, *write).await?;

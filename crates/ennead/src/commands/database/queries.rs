@@ -49,7 +49,10 @@ pub(super) async fn run(session: &Session, args: &QueriesArgs) -> Result<(), Com
 }
 
 /// Returns the node that the operator has named, or else the primary.
-async fn choose(session: &Session, named: Option<&NodeName>) -> Result<NodeName, CommandError> {
+pub(super) async fn choose(
+    session: &Session,
+    named: Option<&NodeName>,
+) -> Result<NodeName, CommandError> {
     let Some(node) = named else { return primary(session).await };
     if !session.spec().fleet.running(components::POSTGRES).any(|it| it.name == *node) {
         return Err(CommandError::usage(format!("{node} does not run postgres"))
