@@ -89,7 +89,8 @@ mod tests {
                 .unwrap()
                 .text
                 .replace("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
-            let text = text.replace("\"lab\"", "\"https://api.hetzner.cloud/v1\"");
+            let text =
+                text.replace("endpoint = \"lab\"", "endpoint = \"https://api.hetzner.cloud/v1\"");
             let text = format!("{text}[apps.a]\nimage = \"a\"\nfiles = {{ \"/a\" = {source:?} }}");
             let spec =
                 ennead_spec::parse_spec(&text, ennead_model::Catalogue::embedded()).spec.unwrap();

@@ -32,6 +32,7 @@ pub(crate) async fn audited(
     drill: &Drill,
     rehearsal: impl Future<Output = Result<bool, CommandError>>,
 ) -> Result<Exit, CommandError> {
+    require_all_in_use(session).await?;
     let audit = session.begin_audit(&format!("drill {}", drill.name), None).await?;
     let done = session.keeping_primaries(rehearsal).await;
     let passed = matches!(done, Ok(true));
@@ -76,13 +77,13 @@ fn cancel_on(
     Ok(token)
 }
 
-/// Fails if the platform does not allow drills, or is missing a node on purpose.
-pub(crate) async fn require_permission(session: &Session) -> Result<(), CommandError> {
-    if !session.allows_drills() {
-        return Err(CommandError::new(Exit::DrillFailed, "the spec does not allow drills here")
-            .hint("if drills may disrupt the platform, set `drills = true` under [platform]"));
+/// Fails if the platform does not allow drills.
+pub(crate) fn require_permission(session: &Session) -> Result<(), CommandError> {
+    if session.allows_drills() {
+        return Ok(());
     }
-    require_all_in_use(session).await
+    Err(CommandError::new(Exit::DrillFailed, "the spec does not allow drills here")
+        .hint("if drills may disrupt the platform, set `drills = true` under [platform]"))
 }
 
 /// Fails while a node is out of use: a drill's fault would be the second one.

@@ -76,6 +76,9 @@ fn outside_the_lab_up_checks_and_asks_before_it_buys() {
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("endpoint = \"lab\"", &format!("endpoint = {:?}", place.endpoint()));
 
+    place.run("up --yes").fails_with(Exit::Findings).says("no backup is in a bucket");
+    place.edit_spec("[platform]\n", "[platform]\naccept_risks = [\"no-bucket\", \"no-alerts\"]\n");
+
     let unconfirmed = place.run("up").fails_with(Exit::Usage).expect_hint("--yes");
     for words in ["+3 server cpx22 in fsn1", "from 0.00 to ", "ssh-from-everywhere"] {
         assert!(unconfirmed.err.contains(words), "{words}: {unconfirmed:?}");

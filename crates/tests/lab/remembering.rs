@@ -45,7 +45,10 @@ fn a_wrong_token_is_a_usage_error_that_says_what_to_do() {
     // the lab's own token.
     place.edit_spec("endpoint = \"lab\"", &format!("endpoint = \"{}\"", place.endpoint()));
 
-    let (down, drill) = (["down", "--confirm", "seed"], ["drill", "power-loss"]);
+    place.edit_spec("[platform]\n", "[platform]\naccept_risks = [\"no-bucket\", \"no-alerts\"]\n");
+    place.edit_spec("drills = \"lab\"", "drills = true");
+
+    let (down, drill) = (["down", "--confirm", "seed"], ["drill", "power-loss", "--yes"]);
     for verb in [&["plan"][..], &["up"], &["status"], &down, &drill] {
         let answer = place.ennead(verb).fails_with(Exit::Usage);
         let answer = answer.expect_error("token").expect_hint("token");

@@ -96,7 +96,7 @@ class Migrations(unittest.TestCase):
         sql("CREATE TABLE accounts AS SELECT generate_series(1, 2) AS id")
         for change, visit in [("ALTER TABLE accounts ADD x int", "TABLE accounts"), ("UPDATE accounts SET id = id", "UPDATE accounts SET id = 3")]:
             start(self, "psql", "-Xqc", f"{change}; SELECT pg_sleep(90)", MIGRATOR)
-            wait_for("1", lambda: sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'"))
+            wait_for("1", lambda: sql("SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'", "postgres"))
             watch = lambda: ask({"Watch": {"lock_timeout_s": 2}})
             self.assertEqual(watch(), [], "it holds up nobody yet")
 
@@ -166,7 +166,7 @@ class Pools(unittest.TestCase):
     def test_a_query_ends_when_its_client_is_gone(self):
         setting = re.search("client_connection_check_interval: (.*)", pathlib.Path("/srv/config.yml").read_text())[1]
         sql(f"ALTER SYSTEM SET client_connection_check_interval = '{setting}'; SELECT pg_reload_conf()", "postgres")
-        sleeping = lambda: sql("SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(300)'")
+        sleeping = lambda: sql("SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(300)'", "postgres")
         clients = [start(self, "psql", "-XqAtc", "SELECT pg_sleep(300)", url) for url in [DIRECT, POOLED]]
         wait_for("2", sleeping)
 

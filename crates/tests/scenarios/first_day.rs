@@ -113,7 +113,7 @@ fn read_the_lock(lab: &TestLab) {
         lab.place.put("ennead.toml", &spec.replace("\"first\"", &format!("{bucket:?}")));
         let answer = run(lab, "check --live");
         lab.place.put("ennead.toml", &spec);
-        answer.succeeds().prints(&format!("warning: buckets.backup: {text}"));
+        answer.fails_with(Exit::Findings).prints(&format!("error: buckets.backup: {text}"));
     };
 
     assert_eq!(request(lab, "PUT", "plain", "", &[]), "200");

@@ -16,8 +16,6 @@ use ennead_tests::{Answer, Place};
 
 /// Her home directory, with her last copy of the vault.
 pub(super) const HERS: &str = "anna";
-/// The directory with an earlier copy.
-pub(super) const EARLIER: &str = "anna/earlier";
 
 type Attempt = fn(&TestLab) -> Vec<bool>;
 
@@ -67,7 +65,7 @@ pub(super) fn collect(lab: &TestLab) {
     let token = place.run("kubectl create token anna --duration=240h");
     place.put("anna/token", token.succeeds().out.trim());
 
-    let psql = psql(&logins(lab)[1]);
+    let psql = psql(&logins(lab)[0]);
     lab.on_ok("data", &format!("systemd-run -E PGAPPNAME=anna sh -c 'sleep 99999 | {psql}'"));
     wait_until("she has a session", || has_a_session(lab));
 }
@@ -137,13 +135,12 @@ fn kubernetes(lab: &TestLab) -> Vec<bool> {
     vec![opens("--cert /run/anna.pem"), opens(&bearer)]
 }
 
-/// Returns her logins as role, password and database: the application's two, that of migrations,
+/// Returns her logins as role, password and database: the application's, that of migrations,
 /// and the platform's own.
-fn logins(lab: &TestLab) -> [[String; 3]; 4] {
-    let [earlier, last] = [EARLIER, HERS].map(|copy| secret(lab, copy, "database-visits"));
+fn logins(lab: &TestLab) -> [[String; 3]; 3] {
+    let last = secret(lab, HERS, "database-visits");
     let role = |password: &str| login_role(&DatabaseName::new("visits").unwrap(), password);
     [
-        [role(&earlier), earlier, "visits".to_owned()],
         [role(&last), last.clone(), "visits".to_owned()],
         ["visits_migrate".to_owned(), last, "visits".to_owned()],
         ["app".to_owned(), secret(lab, HERS, "postgres-app"), "app".to_owned()],
@@ -187,11 +184,8 @@ pub(super) fn opens_the_cache(lab: &TestLab, login: &str) -> bool {
 }
 
 fn cache(lab: &TestLab) -> Vec<bool> {
-    let logins = [
-        secret(lab, EARLIER, "cache-visits"),
-        secret(lab, HERS, "cache-visits"),
-        format!("admin {}", secret(lab, HERS, "valkey-admin")),
-    ];
+    let logins =
+        [secret(lab, HERS, "cache-visits"), format!("admin {}", secret(lab, HERS, "valkey-admin"))];
     logins.iter().map(|login| opens_the_cache(lab, login)).collect()
 }
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 use super::checks::Checks;
 use super::core::{DOCKERFILE, build, sql, visit_at};
 use super::lab::{TestLab, require_packages, wait_until};
-use super::old_keys::{self, ATTEMPTS, EARLIER, HERS, in_replica};
+use super::old_keys::{self, ATTEMPTS, HERS, in_replica};
 use super::recover::wait_for_a_backup;
 use super::visitor::while_writing;
 use ennead_tests::{Answer, Exit, Place};
@@ -123,13 +123,6 @@ fn admit(lab: &TestLab) {
 fn fill(lab: &TestLab) {
     let place = &lab.place;
 
-    // Now two passwords open the database, and two the cache.
-    copy_files(lab, EARLIER);
-    for secret in ["database-visits", "cache-visits"] {
-        place.ennead(&["secret", "rotate", secret]).succeeds();
-    }
-    place.run("deploy").succeeds();
-    lab.expect_up();
     copy_files(lab, HERS);
 
     let add = |name| ["app", "deploy-key", "add", name, "--app", "visits"];

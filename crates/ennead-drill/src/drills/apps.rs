@@ -52,7 +52,7 @@ pub async fn run(
     } else {
         Session::open(global).await?
     };
-    require_permission(&session).await?;
+    require_permission(&session)?;
     let app = app_with_users(session.spec(), app)?;
 
     say_with_time("waiting until the platform is healthy");

@@ -30,7 +30,7 @@ pub async fn run(
     show: Show,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
     let fleet = &session.spec().fleet;
     let Some(cache) = valkey::caches(fleet).into_iter().next() else {
         return Err(CommandError::usage("the drill needs a cache, but no application has one")

@@ -22,7 +22,7 @@ pub async fn run(
     show: Show,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
     if session.spec().fleet.running(kubernetes::NAME).count() < 2 {
         return Err(CommandError::usage(
             "Kubernetes has no second control plane node that could take over",

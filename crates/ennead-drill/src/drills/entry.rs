@@ -46,7 +46,7 @@ pub async fn run(
     show: Show,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
 
     say_with_time("waiting until the platform is healthy");
     healthy(&session).await?;

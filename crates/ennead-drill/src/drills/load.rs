@@ -66,7 +66,7 @@ pub async fn run(
     show: impl Fn(&Outcome<'_>),
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
 
     let spec = session.spec();
     let app = app_with_users(session.spec(), options.app)?;

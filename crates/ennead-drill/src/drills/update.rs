@@ -27,7 +27,7 @@ const MOVE_MAX: Duration = Duration::from_secs(10);
 /// Runs the drill with one application, by default the first with a route.
 pub async fn run(global: &Global, app: Option<&AppName>, show: Show) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
     let app = app_with_users(session.spec(), app)?;
 
     say_with_time("waiting until the platform is healthy");

@@ -260,7 +260,7 @@ impl Client {
 
         self.budget().learn(&headers);
         *self.shared.date.lock().unwrap_or_else(PoisonError::into_inner) =
-            (&headers).get(DATE).cloned();
+            headers.get(DATE).cloned();
         at.correlation = correlation(&headers);
         let took_ms = watch.elapsed().as_millis();
         tracing::trace!(method = at.method, path = at.path, status, took_ms);

@@ -20,7 +20,7 @@ pub fn unaccepted_risks(spec: &Spec) -> Vec<Finding> {
             Risk::NoBucket,
             "components.backup",
             "no backup is in a bucket, so one leaked token or closed account destroys all data",
-            "set `bucket`: see docs/guide/production.md#a-bucket-for-backups",
+            "set `bucket`: see docs/guide/restore.md#keep-backups-in-a-bucket",
         );
     }
 

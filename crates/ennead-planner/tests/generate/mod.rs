@@ -112,8 +112,10 @@ fn any_draft() -> impl Strategy<Value = Draft> {
 
 fn render_draft(draft: &Draft) -> String {
     let mut text = format!(
-        "format_version = 1\n[platform]\nname = {:?}\ndrills = {}\n",
-        draft.platform, draft.drills
+        "format_version = 1\n[platform]\nname = {:?}\ndrills = {}\naccept_risks = {:?}\n",
+        draft.platform,
+        draft.drills,
+        ennead_spec::Risk::ALL.map(ennead_spec::Risk::name)
     );
     // Writing to a string cannot fail.
     let mut line = |args: std::fmt::Arguments<'_>| writeln!(text, "{args}").is_ok();

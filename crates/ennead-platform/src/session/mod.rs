@@ -3,6 +3,7 @@
 mod access;
 mod audit;
 mod buckets;
+mod cloud_error;
 mod connection_limits;
 mod effects;
 mod interrupt;
@@ -23,10 +24,11 @@ use std::net::Ipv4Addr;
 use std::sync::{Arc, OnceLock};
 
 pub use audit::{AuditRun, add_walk, nothing_yet};
+use cloud_error::cloud_error;
 pub use connection_limits::share_findings;
 use effects::Artifacts;
 pub(crate) use effects::RealEffects;
-use ennead_executor::cloud::{WantedNames, cloud_hint, observe_cloud};
+use ennead_executor::cloud::{WantedNames, observe_cloud};
 use ennead_executor::nodes::{NodeAccess, NodePool, PoolHost};
 use ennead_executor::walk::{Limits, WalkReport, walk_within};
 use ennead_hcloud::lab::LabClient;
@@ -575,29 +577,6 @@ impl Session {
 fn is_same_key(public_key: &str, of_vault: Option<&str>) -> bool {
     of_vault
         .is_some_and(|key| key.split_whitespace().take(2).eq(public_key.split_whitespace().take(2)))
-}
-
-fn cloud_error(spec: &Spec, error: &CloudError) -> CommandError {
-    let exit = match error {
-        CloudError::Unauthorized { .. }
-        | CloudError::Unreachable { .. }
-        | CloudError::Setup { .. } => Exit::Usage,
-        _ => Exit::ApplyFailed,
-    };
-    let hint = match error {
-        CloudError::Unauthorized { .. } if spec.cloud.is_lab() => {
-            "the lab's token is in its state directory: `ennead lab up` writes it again"
-        }
-        CloudError::Unauthorized { .. } => {
-            "use a token of this project with read and write permissions"
-        }
-        CloudError::Unreachable { .. } if spec.cloud.is_lab() => {
-            "start the lab with `ennead lab up`"
-        }
-        CloudError::Unreachable { .. } => "check the endpoint in the spec and your network",
-        other => cloud_hint(other),
-    };
-    CommandError::from_error(exit, error).hint(hint)
 }
 
 fn cpus() -> usize {

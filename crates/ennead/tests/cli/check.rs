@@ -177,7 +177,9 @@ async fn a_server_type_that_only_the_cloud_knows_is_accepted_and_remembered() {
     let endpoint = format!("= \"http://{}/v1\"", listener.local_addr().unwrap());
     tokio::spawn(axum::serve(listener, api).into_future());
 
-    let place = Place::new("cli", &preset("seed").replace("= \"lab\"", &endpoint));
+    let place = Place::new("cli", preset("seed"));
+    place.edit_spec("drills = \"lab\"", "accept_risks = [\"no-bucket\", \"no-alerts\"]");
+    place.edit_spec("= \"lab\"", &endpoint);
     place.put("token", &"x".repeat(64));
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("cpx22", "cpx99");

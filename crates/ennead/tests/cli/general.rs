@@ -22,14 +22,21 @@ fn drills_are_listed_and_what_only_a_lab_can_do_is_refused_elsewhere() {
     place.put("token", &"x".repeat(64));
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("endpoint = \"lab\"", "endpoint = \"http://127.0.0.1:1/v1\"");
+    place.run("drill power-loss --yes").fails_with(Exit::DrillFailed).expect_hint("drills = true");
+
+    place.edit_spec("drills = \"lab\"", "drills = true");
+    for drill in ["power-loss", "lb-loss", "soak"] {
+        place.ennead(&["drill", drill]).fails_with(Exit::Usage).expect_error("not confirmed");
+    }
+
     for drill in [&["freeze"][..], &["dead-host"], &["power-loss", "--without-api"]] {
-        let refused = place.ennead(&[&["drill"], drill].concat()).fails_with(Exit::Usage);
+        let refused = place.ennead(&[&["drill", "--yes"], drill].concat()).fails_with(Exit::Usage);
         refused.expect_error("in the lab only").expect_hint("endpoint = \"lab\"");
     }
 
-    let refused = place.run("drill site-loss --site nowhere").fails_with(Exit::Usage);
+    let refused = place.run("drill site-loss --site nowhere --yes").fails_with(Exit::Usage);
     refused.expect_error("nowhere");
-    let refused = place.run("drill site-loss --site ash").fails_with(Exit::DrillFailed);
+    let refused = place.run("drill site-loss --site ash --yes").fails_with(Exit::DrillFailed);
     refused.expect_error("4 of 5 etcd voters");
 }
 
@@ -41,9 +48,11 @@ fn drills_refuse_an_application_that_their_requests_would_not_reach() {
     place.put("token", &"x".repeat(64));
     place.edit_spec("token_env = \"HCLOUD_TOKEN\"", "token_file = \"token\"");
     place.edit_spec("endpoint = \"lab\"", "endpoint = \"http://127.0.0.1:1/v1\"");
+    place.edit_spec("drills = \"lab\"", "drills = true");
 
     for (drill, app) in [("app-node-loss", "mailer"), ("update-under-load", "rest")] {
-        let refused = place.ennead(&["drill", drill, "--app", app]).fails_with(Exit::Usage);
+        let refused =
+            place.ennead(&["drill", drill, "--app", app, "--yes"]).fails_with(Exit::Usage);
         refused.expect_error(&format!("cannot reach {app}")).expect_hint("`host`");
     }
 }

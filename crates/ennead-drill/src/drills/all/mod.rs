@@ -126,7 +126,7 @@ pub async fn run(
     approve: impl FnOnce() -> Result<(), CommandError>,
 ) -> Result<(Evidence, Utf8PathBuf, Exit), CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
     session.find_nodes().await?;
     if agenda.app.is_some() {
         require_routes(&session).await?;

@@ -85,7 +85,7 @@ pub async fn run(
     show: fn(&[Row]),
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
     if !session.is_lab() {
         return Err(CommandError::usage("gray-failure works in the lab only")
             .hint("set `endpoint = \"lab\"` in a copy of the spec"));

@@ -55,7 +55,7 @@ pub async fn run(
     show: Show,
 ) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;
-    require_permission(&session).await?;
+    require_permission(&session)?;
     let writer = probe_node(&session.spec().fleet, &[]).ok_or_else(|| {
         CommandError::usage("no node is left for the client that writes")
             .hint("add a node that runs no part of the database")

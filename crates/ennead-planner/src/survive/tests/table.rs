@@ -51,9 +51,14 @@ fn the_plain_layout_does_not_survive_two_servers_or_its_larger_site() {
 }
 
 #[test]
-fn five_voters_and_two_confirmations_survive_any_two_servers() {
-    assert_eq!(broken(&nine(2)), ["any-site", "site:ash"]);
-    assert_eq!(broken(&nine(1)), ["any-two-servers", "any-site", "site:ash"]);
+fn three_instances_do_not_survive_any_two_servers() {
+    for synchronous in [1, 2] {
+        assert_eq!(broken(&nine(synchronous)), ["any-two-servers", "any-site", "site:ash"]);
+    }
+
+    // With two confirmations, the last one has every commit, but no replica.
+    let lost = servers(&nine(2), &["crm-ctrl-ash-1", "crm-ctrl-ash-2"]);
+    assert_eq!(lose(&nine(2), lost).writes.why, Reason::Alone);
 }
 
 #[test]
@@ -69,7 +74,7 @@ fn the_default_keeps_every_commit_without_ashburn_only_with_three_confirmations(
 }
 
 #[test]
-fn a_witness_in_a_third_site_and_two_confirmations_survive_any_site() {
+fn a_witness_in_a_third_site_and_two_confirmations_lose_no_commit_with_any_site() {
     let witness = |text: &str| {
         let text = text.replace(
             "\"crm-svc-ash-1\",\n  \"crm-svc-ash-2\",\n]",
@@ -80,7 +85,8 @@ fn a_witness_in_a_third_site_and_two_confirmations_survive_any_site() {
     };
 
     let layout = crm(2, witness);
-    assert_eq!(broken(&layout), Vec::<String>::new());
+    let ash = layout.sites.iter().find(|(site, _)| site.as_str() == "ash").unwrap().1;
+    assert_eq!(lose(&layout, ash).writes.why, Reason::Alone);
 
     // If all three sites are separated, none has a majority, and nothing is promised.
     let (name, sides) = layout.partitions().pop().unwrap();
@@ -91,7 +97,6 @@ fn a_witness_in_a_third_site_and_two_confirmations_survive_any_site() {
 
     // With one confirmation, Hillsboro cannot prove that it has every commit.
     let layout = crm(1, witness);
-    let ash = layout.sites.iter().find(|(site, _)| site.as_str() == "ash").unwrap().1;
     let lost = lose(&layout, ash);
     assert_eq!(lost.coordination.outcome, Outcome::UpAfter { seconds: 2 });
     assert_eq!(lost.writes.outcome, Outcome::DataLost { up_to_s: None });
@@ -148,15 +153,15 @@ fn a_cut_inside_the_larger_site_goes_to_the_side_with_the_majority() {
 }
 
 #[test]
-fn losses_one_after_another_are_survived_but_not_at_once() {
+fn losses_one_after_another_lose_no_commit_but_at_once_they_may() {
     let layout = nine(1);
     let [one, two] = ["crm-ctrl-ash-1", "crm-ctrl-ash-2"].map(|it| servers(&layout, &[it]));
-    assert!(!lose(&layout, one.or(two)).keeps(&layout));
+    assert_eq!(lose(&layout, one.or(two)).writes.outcome, Outcome::DataLost { up_to_s: None });
 
     let after = follow(&layout, &[Event::lose(one), Event::lose(two)]);
-    assert!(after[1].keeps(&layout), "{after:?}");
+    assert_eq!((after[1].writes.outcome, after[1].writes.why), (Outcome::ReadOnly, Reason::Alone));
 
-    // The third instance continues alone, and no other can take over from it.
+    // The first one lacks what the other two have committed since.
     let three = servers(&layout, &["crm-ctrl-hil-1"]);
     let back = Event { lost: three, back: one };
     let after = follow(&layout, &[Event::lose(one), Event::lose(two), back]);
@@ -201,8 +206,8 @@ fn a_broken_promise_is_an_error_with_its_counterexample() {
         panic!("{errors:?}")
     };
     let expected = "this layout cannot promise any-two-servers: without seed-1 and seed-2, you \
-                    would have to recover database writes by hand, and could lose 12 s of data: \
-                    it takes 2 replicas";
+                    would have to recover database writes by hand, and could lose the last \
+                    commits: it takes 2 replicas";
     assert!(message.starts_with(expected), "{message}");
     assert!(message.contains("(line "), "{message}");
 }

@@ -40,7 +40,8 @@ async fn a_primary_that_gets_only_small_packets_hands_over() {
 async fn a_primary_with_a_wrong_mtu_that_does_not_hand_over_is_fenced() {
     for (preset, hangs) in [("compact", false), ("default", false), ("default", true)] {
         let mut platform = Simulation::of_preset(preset).await;
-        let (primary, begun) = (platform.state().primary().unwrap(), platform.now());
+        let primary = platform.state().primary().unwrap();
+        let begun = platform.now();
 
         platform.state().database.hangs_in_shutdown = hangs;
         platform.state().database.drops_requests = !hangs;
