@@ -14,6 +14,8 @@ jobs:
     environment: production
     steps:
       - uses: actions/checkout@11d5960a326750d5838078e36cf38b85af677262 # v4.4.0
+        with:
+          fetch-depth: 200 # So that a late job cannot replace a newer commit.
       - name: Install ennead
         env:
           PACKAGE: ${{ vars.ENNEAD_PACKAGE }}

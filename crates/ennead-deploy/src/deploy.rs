@@ -102,6 +102,9 @@ async fn release(
     app.migrate = app.migrate.filter(|_| !permits.no_migration);
     app.lock_timeout_s = if permits.blocking { Some(0) } else { app.lock_timeout_s };
     roll_out(cluster, &Release { app: &app, ..version.release() }, if_unchanged, waves).await?;
+    if permits.no_migration && version.settings.app.migrate.is_some() {
+        Box::pin(crate::migration::note_skipped(cluster, &version.release())).await?;
+    }
     if are_stored { Ok(()) } else { version.settings.store(cluster).await }
 }
 

@@ -20,7 +20,7 @@ use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use ennead_terminal::ui;
 use jiff::Timestamp;
-use serde::de::DeserializeOwned;
+use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::json;
 
 use super::app_objects::manifest::{Item, Manifest};
@@ -140,6 +140,17 @@ pub(super) async fn migrate(
         say_with_time(&format!("{}; the next deploy migrates again", error.message));
     }
     Ok(())
+}
+
+/// Records that a deploy has left out the migration on purpose, so that `status` does not ask for
+/// it. The next deploy migrates.
+pub(super) async fn note_skipped(
+    cluster: &Cluster,
+    release: &Release<'_>,
+) -> Result<(), CommandError> {
+    let (app, Some(url)) = (&release.app.name, url_of(release)) else { return Ok(()) };
+    let record = Task::Stamp { app: app.to_string(), digest: Some("skipped".to_owned()) };
+    ask::<IgnoredAny>(cluster, app, &url, record).await.map(drop)
 }
 
 /// Says which applications have migrated since the time that a restore returns to, of those that

@@ -53,24 +53,26 @@ pub async fn revoke(
         return Ok(());
     }
 
-    let databases = plan.apps.iter().filter_map(|app| app.database.as_ref());
-    for database in databases.filter(|it| unused.contains(&database_secret(it))) {
-        passwords::revoke_former(session, database).await?;
-    }
-    session.forget_former_values(&unused)?;
-
-    // The orders of caches come from the vault, which has just changed.
-    let session = &Box::pin(Session::open_to_change(global)).await?;
-    session.find_nodes().await?;
+    // An audited run refuses an older vault, whose current password may be a former one by now.
     let (cancel, names) = (cancelled_by_ctrl_c()?, unused.join(", "));
     let command = format!("deploy: revoke the former {names}");
-    let updated = session.audited_with(&command, 1, async |audit| {
+    let revoked = session.audited_with(&command, 1, async |audit| {
+        let databases = plan.apps.iter().filter_map(|app| app.database.as_ref());
+        for database in databases.filter(|it| unused.contains(&database_secret(it))) {
+            passwords::revoke_former(session, database).await?;
+        }
+        session.forget_former_values(&unused)?;
+
+        // The orders of caches come from the vault, which has just changed. The audit log keeps the
+        // earlier revision, so other copies of the vault stay usable.
+        let session = &Box::pin(Session::open_to_change(global)).await?;
+        session.find_nodes().await?;
         let stages = Stages { session, audit, cancel: &cancel };
         stages.prepare(&cluster, &plan.not_in_spec, &[]).await
     });
-    Box::pin(updated).await?;
+    Box::pin(revoked).await?;
 
-    ui::say(format!("The former value of {names} no longer works."));
+    ui::say(format!("The former value of {names} no longer works. Commit the changed vault."));
     Ok(())
 }
 

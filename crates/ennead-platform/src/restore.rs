@@ -97,12 +97,18 @@ pub async fn execute(
                 "writes wait for the first replica; `ennead database write-alone` lets them go on",
             );
         }
-        run.walk(&rest).await?;
-        // Only now, because its commits wait for a replica too.
-        tell_while("renewing Supabase's schemas", supabase::renew_schemas(session)).await
+        run.walk(&rest).await
     };
     let done = all.await;
     run.end(done).await?;
+
+    // Only now, because its commits wait for a replica too. An error would invite another restore.
+    let renewed = tell_while("renewing Supabase's schemas", supabase::renew_schemas(session)).await;
+    if let Err(error) = renewed {
+        let (word, why) = (ui::paint("warning", ui::Tone::Warn), error.message);
+        ui::say(format!("{word}: Supabase's schemas are those of the backup: {why}"));
+        ui::say("Run `ennead deploy` once the primary has a replica.");
+    }
 
     say_with_time(&format!("{} is back at {goal}", session.spec().platform));
     unlogged::warnings(session, leader).await.iter().for_each(ui::say);

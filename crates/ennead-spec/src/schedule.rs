@@ -58,7 +58,9 @@ fn check(schedule: &str) -> Result<(), (String, &'static str)> {
     if schedule.contains("TZ=") {
         return Err(("cannot name a time zone".to_owned(), "set `time_zone` beside it instead"));
     }
-    let interval = schedule.strip_prefix("@every ");
+    // Kubernetes knows fewer forms of a duration than jiff.
+    let is_plain = |text: &&str| text.chars().all(|it| it.is_ascii_digit() || ".hms".contains(it));
+    let interval = schedule.strip_prefix("@every ").filter(is_plain);
     if SHORTHANDS.contains(&schedule)
         || interval.is_some_and(|it| it.parse::<jiff::SignedDuration>().is_ok())
     {
@@ -108,6 +110,7 @@ mod tests {
             "0 0 9 * * *",
             "CRON_TZ=Europe/Berlin 0 9 * * *",
             "0 24 * * *",
+            "@every 5 minutes",
             "0 9 * * 7",
             "0 9 L * *",
             "*/0 * * * *",

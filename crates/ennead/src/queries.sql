@@ -5,7 +5,7 @@ WITH queries AS (
         sum(total_exec_time) / sum(calls) AS mean_ms, sum(rows)::bigint AS rows, coalesce(min(left(query, 10000)), '') AS text
     FROM public.pg_stat_statements JOIN pg_database d ON d.oid = dbid
     WHERE userid NOT IN (SELECT oid FROM pg_roles WHERE rolsuper) AND datname NOT IN ('postgres', 'ennead-platform')
-        AND (datname = 'app' AND query ~ '^SELECT (pg_logical_emit_message|[$]1$)') IS NOT TRUE
+        AND (datname = 'app' AND query ~ 'pg_logical_emit_message|^SELECT [$]1$') IS NOT TRUE
         AND calls > 0 AND queryid = coalesce(current_setting('ennead.query', true)::bigint, queryid)
     GROUP BY queryid, datname ORDER BY total_ms DESC LIMIT 20
 ), activity AS (

@@ -67,7 +67,7 @@ fn block_a_table(lab: &TestLab) {
     let find = "SELECT pid FROM pg_stat_activity WHERE application_name = 'report'";
     wait_until("the table is locked", || !crm::sql(lab, find).is_empty());
     let (pid, stop) = (crm::sql(lab, find), AtomicBool::new(false));
-    let end = format!("SELECT pg_terminate_backend({pid})");
+    let end = format!("--end {pid}");
 
     std::thread::scope(|scope| {
         let _stop = Stop(&stop);
@@ -80,7 +80,7 @@ fn block_a_table(lab: &TestLab) {
         let status = lab.run("status").fails_with(Exit::Findings).prints("alert: AppUnusable");
         status.prints(&format!("the session {pid} blocks queries in crm")).prints(&end);
     });
-    lab.place.ennead(&["psql", "--", "-c", &end]).succeeds();
+    lab.run(&format!("database sessions --node {} {end}", lab.primary())).succeeds();
     session.end();
     wait_for_writes(lab);
 

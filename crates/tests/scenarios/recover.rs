@@ -30,6 +30,7 @@ pub(super) fn expect_a_dropped_table_back(lab: &TestLab) {
     restoring.kill();
 
     // The same command finishes the restore, and does not start another one.
+    lab.run("database write-alone --yes").succeeds();
     sql(primary, "CREATE TABLE later (number int)");
     lab.place.ennead(&[&restore[..], &["--confirm", "crm"]].concat()).succeeds();
 

@@ -145,9 +145,9 @@ impl TestLab {
 
     #[track_caller]
     fn expect_refused_drill(&self) {
-        self.place.edit_spec("drills = true", "drills = false");
+        self.place.edit_spec("drills = \"lab\"", "drills = false");
         let refused = self.place.run("drill power-loss").fails_with(Exit::DrillFailed);
         refused.expect_error("crm").expect_hint("drills = true");
-        self.place.edit_spec("drills = false", "drills = true");
+        self.place.edit_spec("drills = false", "drills = \"lab\"");
     }
 }

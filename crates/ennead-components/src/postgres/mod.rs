@@ -47,7 +47,7 @@ pub use late::Late;
 pub(crate) use memory::connections_max;
 pub use observe::subscription_error;
 pub use pause_for_switchover::{HeldClients, hold_clients};
-pub use plan::{bootstrap, data_directory};
+pub use plan::{apply_settings, bootstrap, data_directory};
 pub use spec::Options;
 pub use status::{Alone, Status};
 pub use storage::volumes;

@@ -11,8 +11,10 @@ use crate::component::ComponentError;
 
 pub(super) const UNIT: &str = "patroni.service";
 /// Copies the directory `$1` to `$2`, and compiles it. Artifacts may be read-only, and `patronictl`
-/// takes twice as long if Python cannot keep its bytecode.
-const COPY: &str = r#"rm -rf "$2.new"; cp -R "$1" "$2.new"; python3 -m compileall -q "$2.new"; mv -T "$2.new" "$2""#;
+/// takes twice as long if Python cannot keep its bytecode. After a power cut, `$2` is whole or
+/// missing.
+const COPY: &str = r#"rm -rf "$2.new"; cp -R "$1" "$2.new"; python3 -m compileall -q "$2.new"
+sync -f "$2.new"; mv -T "$2.new" "$2""#;
 const COPY_DEADLINE_S: u32 = 120;
 
 fn directory() -> String {

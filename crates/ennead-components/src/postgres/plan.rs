@@ -165,7 +165,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         priorities: vec![("patroni.service".to_owned(), Priority::Query)],
         units: units(),
         finish: vec![
-            Action::Configure(configure(context)).to_node_action(),
+            apply_settings(context).to_node_action(),
             bootstrap(),
             Action::RestartPending(restart(context, node)).to_node_action(),
         ],
@@ -347,6 +347,11 @@ fn restart(context: &Context<'_>, node: &Node) -> Restart {
         member: node.name.to_string(),
         parameters: settings["postgresql"]["parameters"].take(),
     }
+}
+
+/// Returns the action that gives the cluster the settings of this fleet.
+pub fn apply_settings(context: &Context<'_>) -> Action {
+    Action::Configure(configure(context))
 }
 
 fn configure(context: &Context<'_>) -> Configure {

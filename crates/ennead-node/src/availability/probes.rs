@@ -22,8 +22,13 @@ const ANSWER_MAX: Duration = Duration::from_secs(4);
 /// A login costs much more than a write. But it must work too, and an endless session would keep
 /// a reloaded HAProxy's old process alive.
 const SESSION_MAX: Duration = Duration::from_mins(1);
-/// A commit that replicas confirm, without a table.
-const WRITE: &str = "SELECT pg_logical_emit_message(true, 'ennead', '')";
+/// A commit that replicas confirm, without a table. One that waits for them outlives its client, so
+/// no other joins it.
+const WRITE: &str = "DO $$ BEGIN
+    IF EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'SyncRep'
+        AND query = current_query() AND query_start < now() - interval '3 s')
+    THEN RAISE 'commits wait for a replica'; END IF;
+    PERFORM pg_logical_emit_message(true, 'ennead', ''); END $$";
 
 /// Some programs wait for an advisory lock all their life.
 const BLOCKED: &str = "SELECT DISTINCT datname FROM pg_catalog.pg_locks \

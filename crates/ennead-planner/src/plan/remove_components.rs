@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::{ALL, Component, Context, runs_on};
+use ennead_components::{ALL, Component, Context, postgres, runs_on};
 use ennead_model::{
     Blocked, ComponentName, Gate, Known, Node, NodeAction, NodeName, Plan, components,
 };
@@ -102,6 +102,15 @@ pub(super) fn leave_plan(input: &PlanInput<'_>) -> Plan {
 }
 
 impl Steps<'_> {
+    /// Adds to the reason for a node's absence that the primary has no replica meanwhile, if so.
+    pub(super) fn with_pause_of_writes(&self, node: &Node, why: String) -> String {
+        let instances = self.context.fleet.running(components::POSTGRES).count();
+        if instances != 2 || !node.components.contains(components::POSTGRES) {
+            return why;
+        }
+        format!("{why}; writes wait until it is back, or for `ennead database write-alone`")
+    }
+
     /// Removes a component from a node, once the instances on other nodes are ready. `gone` lists
     /// the nodes from which earlier steps remove it.
     pub(super) fn remove(&mut self, component: &Component, node: &Node, gone: &BTreeSet<NodeName>) {
@@ -119,6 +128,18 @@ impl Steps<'_> {
                     self.send(node, &format!("hand-over-{name}/{}", other.name), order);
                 }
             }
+        }
+
+        // Otherwise, the last instance's commits would wait for a replica that never returns.
+        if let [last] = others[..]
+            && name == components::POSTGRES
+            && self.input.fleet.running(name).map(|it| &it.name).eq([&last.name])
+        {
+            let mut fleet = context.fleet.clone();
+            fleet.nodes.retain(|_, it| it.name == last.name || !it.components.contains(name));
+            let settings = postgres::apply_settings(&Context { fleet: &fleet, ..context });
+            let order = self.one_time_order(&last.name, name, vec![settings.to_node_action()]);
+            self.send(node, &format!("commit-alone/{}", last.name), order);
         }
 
         let why = format!("{name} is removed from {} only while the other members work", node.name);

@@ -290,7 +290,8 @@ fn why_first(steps: &mut Steps<'_>, node: &Node, price: &str) -> String {
     let store = steps.input.inventory.observation(node.name.as_str(), components::KUBERNETES_ETCD);
     let runs_apps = !fleet.apps.is_empty() && store.is_some_and(Observation::is_healthy);
 
-    let mut why = format!("it goes before its successor comes, and {price}");
+    let mut why = steps
+        .with_pause_of_writes(node, format!("it goes before its successor comes, and {price}"));
     for component in ALL.iter().filter(is_only) {
         let name = component.name;
         if IRREPLACEABLE.contains(&name) || name == components::KUBERNETES_ETCD && runs_apps {

@@ -207,7 +207,7 @@ fn one_by_one(input: &PlanInput<'_>, operation: Operation) -> Plan {
 
     let health = HealthChecks::of(&steps.context);
     for (node, why) in nodes {
-        steps.why = why;
+        steps.why = steps.with_pause_of_writes(node, why);
         // An interrupted node may still be booting.
         if !operation.has_begun(inventory, node) {
             steps.refuse_drift(node);

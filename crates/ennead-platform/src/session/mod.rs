@@ -285,7 +285,7 @@ impl Session {
     /// Uses the cloud's response, unless the platform has different secrets from this vault.
     fn accept(&self, mut cloud: CloudInventory) -> Result<Inventory, CommandError> {
         self.require_version(&cloud)?;
-        // Emergencies cannot wait for the clock, and commands that only look do no harm.
+        // Commands that only look do no harm, nor do emergencies that leave the vault alone.
         if matches!(self.global.version_rule, VersionRule::Same | VersionRule::Upgrade) {
             own_clock::require_right(clock::now(), self.client.last_date().as_deref())?;
         }

@@ -3,6 +3,7 @@
 use std::sync::Once;
 
 use ennead_hcloud::Client;
+use ennead_host::clock;
 use ennead_model::CloudInventory;
 use ennead_planner::plan::objects::{LABEL_MANAGED_BY, LABEL_PLATFORM, MANAGED_BY};
 use ennead_planner::version::{Difference, Mismatch, Versions};
@@ -11,7 +12,7 @@ use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
 use ennead_vault::Vault;
 
-use super::{OperatorVault, Purpose, Session};
+use super::{OperatorVault, Purpose, Session, own_clock};
 use crate::{Global, VersionRule};
 
 impl Session {
@@ -50,6 +51,8 @@ pub(super) async fn open_vault(
 ) -> Result<Vault, CommandError> {
     if purpose == Purpose::Change {
         require_without_vault(client, &spec.platform, global.version_rule).await?;
+        // Opening renews certificates, which this clock dates.
+        own_clock::require_right(clock::now(), client.last_date().as_deref())?;
     }
 
     let error = match vault.open_for(purpose) {

@@ -19,7 +19,7 @@ pub(crate) struct LogsArgs {
     /// Only lines of this severity or worse
     #[arg(long)]
     pub(crate) level: Option<Level>,
-    /// Only lines newer than this, for example 30m, 1h or 2d
+    /// Only lines newer than this, for example 30m, 2d or "2026-12-17 14:05" in UTC
     #[arg(long, value_name = "TIME", value_parser = age)]
     pub(crate) since: Option<String>,
     /// Keep printing new lines
@@ -58,8 +58,13 @@ impl Level {
 
 fn age(text: &str) -> Result<String, &'static str> {
     let number = text.strip_suffix(['s', 'm', 'h', 'd', 'w']).unwrap_or_default();
-    match number.parse::<u32>() {
-        Ok(1..) => Ok(text.to_owned()),
-        _ => Err("expected a number with the unit s, m, h, d or w, for example 30m"),
+    if let Ok(1..) = number.parse::<u32>() {
+        return Ok(text.to_owned());
+    }
+
+    let now = ennead_host::clock::now();
+    match ennead_platform::restore_target::parse_time(text, now) {
+        Ok(time) => Ok(format!("{}s", now.duration_since(time).as_secs() + 1)),
+        Err(_) => Err("expected an age with the unit s, m, h, d or w, such as 30m, or a past time"),
     }
 }

@@ -60,8 +60,8 @@ pub(super) fn run(
 
     for (variable, secret) in &empty {
         ui::say(format!(
-            "{variable} is empty in the file, and unchanged. If it should be empty, run `ennead \
-             secret set {secret} --empty`."
+            "{variable} is empty in the file, so it keeps its value, which is random if it was \
+             never set. If it should be empty, run `ennead secret set {secret} --empty`."
         ));
     }
 
