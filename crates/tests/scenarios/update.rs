@@ -89,6 +89,7 @@ impl TestLab {
         let tags = "patronictl -c /etc/patroni/config.yml list --format json";
         let may_lead = || !self.on_ok(&primary, tags).contains("nofailover");
         assert!(!may_lead());
+        self.run("drill power-loss").fails_with(Exit::Blocked).expect_hint("--end");
 
         self.place.ennead(&["node", "maintenance", &primary, "--end"]).succeeds();
         wait_until("it may become the primary again", may_lead);

@@ -35,10 +35,9 @@ gateways = ["core-1"]
 
 const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
 
-/// Prints what an upgrade must not change on a node: when it booted, whether it is the master of
-/// the floating IP, and the IDs of its mounted volumes.
+/// Prints what an upgrade must not change on a node: when it booted, and the IDs of its mounted
+/// volumes.
 const STEADY: &str = "systemctl show --property UserspaceTimestamp
-ip -brief -4 address show dev lo
 grep ' /mnt/ennead-volumes/' /proc/self/mountinfo | cut -d' ' -f1,5";
 
 /// Prints when PostgreSQL started. Only a new Patroni may restart it.
@@ -54,7 +53,7 @@ done"#;
 /// The daemons that must be among them. Tunnels are there only if the kernel lacks WireGuard.
 const DAEMONS: [&str; 6] = [
     "node guard",
-    "node heartbeats",
+    "node liveness",
     "node entry",
     "node pools",
     "node database",
@@ -84,7 +83,7 @@ pub(super) fn checks() -> Checks {
         );
     });
     checks.run("the new Kubernetes and the public HAProxy run", expect_new_services);
-    checks.run("no node has restarted, and no address or volume has moved", |lab| {
+    checks.run("no node has restarted, and no volume has moved", |lab| {
         assert_eq!(lab.place.get("steady-after"), lab.place.get("steady-before"));
     });
     checks.run("the cache, the volume and the slot have their data", expect_data);

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::{ALL, Component, Context, postgres, runs_on};
+use ennead_components::{ALL, Component, ComponentAction as _, Context, postgres, runs_on};
 use ennead_model::{
     Blocked, ComponentName, Gate, Known, Node, NodeAction, NodeName, Plan, components,
 };

@@ -247,7 +247,14 @@ fn secrets_are_imported_together_or_not_at_all() {
         "{answer:?}"
     );
 
-    let again = place.ennead_with_input(&["secret", "set", "counter-api-token"], "second");
+    // Empty input replaces nothing.
+    let set = |text| place.ennead_with_input(&["secret", "set", "counter-api-token"], text);
+    import("API_TOKEN=").succeeds().says("keeps its value");
+    for empty in ["", "\n"] {
+        set(empty).fails_with(Exit::Usage).expect_hint("--empty");
+    }
+
+    let again = set("second");
     assert!(again.err.contains("has this value already"), "{again:?}");
 }
 
