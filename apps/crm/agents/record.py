@@ -9,6 +9,8 @@ Write plain English without headings or Markdown.
 
 # About 2,000 tokens of English. Servers for one's own models often have room for 4,096, and silently drop the rest.
 RECORD_CHARACTERS_MAX = 8000
+# For the contacts, and for the deals. The rest is for activities.
+LIST_CHARACTERS_MAX = 2000
 
 INSTRUCTIONS = {
     "summary": "Summarise in at most four sentences where we stand with this account and what should happen next.",
@@ -20,18 +22,22 @@ INSTRUCTIONS = {
 
 
 def record(database: Database, account_id: object) -> str:
-    """Returns the account as lines of text, the latest activities first. A long record loses its end."""
+    """Returns the account as lines of text. A long record loses old deals, old contacts and old activities."""
     lines = database.run(
         """
-        SELECT 'Account: ' || name || ', ' || industry AS line FROM accounts WHERE id = %(id)s
+        SELECT 'Account: ' || left(name, 300) || ', ' || left(industry, 300) AS line FROM accounts WHERE id = %(id)s
         UNION ALL
-        SELECT 'Contact: ' || name || ', ' || title FROM contacts WHERE account_id = %(id)s
+        SELECT left(string_agg('Contact: ' || name || ', ' || title, chr(10) ORDER BY created_at DESC), %(most)s)
+          FROM contacts WHERE account_id = %(id)s
         UNION ALL
-        SELECT 'Deal: ' || title || ', EUR ' || value || ', stage ' || stage FROM deals WHERE account_id = %(id)s
+        SELECT left(string_agg('Deal: ' || title || ', EUR ' || trim_scale(value + cents / 100.0) || ', stage '
+                               || stage, chr(10) ORDER BY moved_at DESC), %(most)s)
+          FROM deals WHERE account_id = %(id)s
         UNION ALL
         (SELECT 'Activity on ' || created_at::date || ', ' || kind || ': ' || left(text, 2000)
            FROM activities WHERE account_id = %(id)s ORDER BY created_at DESC LIMIT 20)
         """,
+        most=LIST_CHARACTERS_MAX,
         id=account_id,
     )
-    return "\n".join(row.line for row in lines)[:RECORD_CHARACTERS_MAX]
+    return "\n".join(row.line for row in lines if row.line)[:RECORD_CHARACTERS_MAX]

@@ -91,8 +91,9 @@ def answer(database: Database, job, mine: dict) -> str:
         reason = str(error)
     else:
         TOKENS.inc(said.tokens)
-        database.run(FINISH, **mine, state="done", answer=said.text, error=None, tokens=said.tokens)
-        return "done"
+        state, reason = ("done", None) if said.text else ("failed", "The model wrote nothing. Ask again.")
+        database.run(FINISH, **mine, state=state, answer=said.text or None, error=reason, tokens=said.tokens)
+        return state
     database.run(FINISH, **mine, state="failed", answer=None, error=reason, tokens=0)
     return "failed"
 

@@ -1,5 +1,6 @@
 """The agents, with a server that speaks the models' protocol and is none."""
 
+import json
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread
 
@@ -57,6 +58,34 @@ def test_a_model_that_is_down_is_asked_again(client: httpx.Client, start_worker)
         server.shutdown()
     assert len(asked) == 4
     assert jobs(client, account)["summary"]["error"] == "The model is not available (status 503)."
+
+
+def test_an_empty_answer_is_an_error_and_the_earlier_one_stays(client: httpx.Client, start_worker) -> None:
+    """However many contacts there are, the model reads the latest activity."""
+    texts, asked = ["", "All is well."], []
+
+    class Model(BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            asked.append(self.rfile.read(int(self.headers["Content-Length"])).decode())
+            self.send_response(200)
+            self.end_headers()
+            answer = {"choices": [{"message": {"content": texts.pop()}}], "usage": {"total_tokens": 1}}
+            self.wfile.write(json.dumps(answer).encode())
+
+    account = client.post("/api/accounts", json={"name": "Crowd"}).json()["id"]
+    for _ in range(30):
+        client.post("/api/contacts", json={"account_id": account, "name": "x" * 300}).raise_for_status()
+    client.post(f"/api/accounts/{account}/activities", json={"kind": "call", "text": "The latest"})
+    with ThreadingHTTPServer(("127.0.0.1", 0), Model) as server:
+        Thread(target=server.serve_forever, daemon=True).start()
+        start_worker(LLM_URL=f"http://127.0.0.1:{server.server_port}/v1")
+        for _ in range(2):
+            client.post(f"/api/accounts/{account}/jobs", json={"kind": "summary"})
+            wait_until("the job ends", lambda: jobs(client, account)["summary"]["state"] != "waiting")
+        server.shutdown()
+    page = client.get(f"/api/accounts/{account}").json()
+    assert (page["jobs"][0]["state"], page["answers"][0]["answer"]) == ("failed", "All is well.")
+    assert "The latest" in asked[0]
 
 
 def test_the_budget_ends_the_day(client: httpx.Client, llm: str, start_worker) -> None:

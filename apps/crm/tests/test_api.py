@@ -28,6 +28,51 @@ def test_passwords_cannot_be_guessed_for_long(crm: Crm) -> None:
     assert set(statuses) == {401, 429} and statuses.count(401) <= 22
 
 
+def test_one_address_blocks_nobody_else(crm: Crm) -> None:
+    """Neither by wrong passwords for a user, nor by filling the queue."""
+
+    def sign_in(address: str, email: str, password: str) -> int:
+        body, headers = {"email": email, "password": password}, {"X-Forwarded-For": address}
+        return httpx.post(f"{crm.url}/api/session", json=body, headers=headers, timeout=120).status_code
+
+    # More than ten, because a new count may begin meanwhile.
+    assert 429 in (sign_in("192.0.2.1", "ada@example.com", "guess") for _ in range(22))
+    with ThreadPoolExecutor(40) as eve:
+        flood = [eve.submit(sign_in, f"2001:db8::{number}", f"{number}@example.com", "guess") for number in range(40)]
+        wait_until("the flood has begun", lambda: sum(guess.done() for guess in flood) >= 5)
+        assert sign_in("192.0.2.2", "ada@example.com", PASSWORD) == 200
+        assert sum(guess.done() for guess in flood) < 35
+
+
+def test_signing_out_ends_only_that_session(crm: Crm, client: httpx.Client) -> None:
+    """Also for a copy of its cookie."""
+    with crm.client() as laptop:
+        copy = {"Cookie": f"session={laptop.cookies['session']}"}
+        laptop.delete("/api/session").raise_for_status()
+    assert httpx.get(f"{crm.url}/api/deals", headers=copy).status_code == 401
+    assert client.get("/api/deals").status_code == 200
+
+
+def test_large_input_is_refused(crm: Crm, client: httpx.Client) -> None:
+    """Also without a length, and without a session."""
+    chunks = (b" " * 65536 for _ in range(8))
+    answer = httpx.post(f"{crm.url}/api/session", content=chunks, headers={"Content-Type": "application/json"})
+    assert answer.status_code == 413
+    notes = f"/api/accounts/{client.get('/api/accounts').json()[0]['id']}/activities"
+    assert "at most 20,000" in client.post(notes, json={"kind": "note", "text": "x" * 20_001}).text
+
+
+def test_search_ignores_accents_and_the_form_of_a_number(client: httpx.Client) -> None:
+    """And says how many match."""
+    account = client.post("/api/accounts", json={"name": "王 Søn"}).json()["id"]
+    for _ in range(7):
+        contact = {"account_id": account, "name": "José Müller", "phone": "+49 (89) 123-4567"}
+        client.post("/api/contacts", json=contact).raise_for_status()
+    for text, matches in {"jose muller": 7, "JOSÉ": 7, "089 1234567": 7, "0049891234567": 7, "王": 1}.items():
+        found = client.get("/api/search", params={"q": text}).json()
+        assert [it["matches"] for it in found] == [matches] * min(matches, 5), text
+
+
 def test_odd_characters_are_no_server_errors(client: httpx.Client) -> None:
     """Otherwise, anyone could raise an alert."""
     for email, password in [(r'"a\u0000"', '"x"'), (r'"\ud800"', '"x"'), ('"a"', r'"\ud800"'), ("NaN", "1e999")]:

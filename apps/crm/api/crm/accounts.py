@@ -2,46 +2,70 @@
 
 import uuid
 from datetime import datetime
-from typing import Literal
+from typing import Annotated, Literal
 
-from fastapi import APIRouter, Depends
-from pydantic import BaseModel, Field
+from fastapi import APIRouter, Depends, Query
+from pydantic import BaseModel
 
 from crm import database
 from crm.auth import CurrentUser, current_user
+from crm.changes import Change, change
 from crm.contacts import ContactOut
 from crm.database import Record
-from crm.deals import DealOut
+from crm.deals import VALUE, DealOut
 from crm.metrics import FEATURES
-from crm.rows import PAGE, Filter, Offset, Row, containing, find, find_account
+from crm.rows import PAGE, SUM, Euros, Filter, Line, Name, Note, Offset, Row, containing, find
 
 router = APIRouter(prefix="/api/accounts", tags=["accounts"], dependencies=[Depends(current_user)])
+history = APIRouter(prefix="/api/activities", tags=["accounts"], dependencies=[Depends(current_user)])
+
+ActivityKind = Literal["note", "call", "email", "meeting"]
 
 
 class AccountIn(BaseModel):
     """What people may set."""
 
-    name: str = Field(min_length=1)
-    industry: str = ""
-    website: str = ""
+    name: Name
+    industry: Line = ""
+    website: Line = ""
 
 
-class AccountOut(AccountIn, Row):
+class AccountChange(Change):
+    """Some fields of an account."""
+
+    name: Name | None = None
+    industry: Line | None = None
+    website: Line | None = None
+
+
+class AccountOut(Row):
     """An account in a list."""
 
-    open_value: int = 0
+    name: str
+    industry: str
+    website: str
+    open_value: Euros = 0.0
 
 
 class ActivityIn(BaseModel):
     """What people may set."""
 
-    kind: Literal["note", "call", "email", "meeting"]
-    text: str = Field(min_length=1)
+    kind: ActivityKind
+    text: Note
 
 
-class ActivityOut(ActivityIn, Row):
+class ActivityChange(Change):
+    """Some fields of an entry."""
+
+    kind: ActivityKind | None = None
+    text: Note | None = None
+
+
+class ActivityOut(Row):
     """An entry in the history of an account."""
 
+    kind: ActivityKind
+    text: str
     created_at: datetime
     user_name: str = ""
 
@@ -68,34 +92,42 @@ class AccountPage(AccountOut):
     contacts: list[ContactOut]
     deals: list[DealOut]
     activities: list[ActivityOut]
+    activity_count: int
     jobs: list[JobOut]
+    answers: list[JobOut]
+    """Of each kind, the latest job that is done."""
 
 
-OPEN_VALUE = """
-    (SELECT coalesce(sum(value), 0)::bigint FROM deals WHERE account_id = a.id AND stage NOT IN ('won', 'lost'))
-"""
+OPEN_VALUE = f"(SELECT {SUM} FROM deals WHERE account_id = a.id AND stage NOT IN ('won', 'lost'))"
 # The page is chosen first, so that the deals of skipped accounts are not added up.
 LIST = f"""
     SELECT id, name, industry, website, {OPEN_VALUE} AS open_value
-      FROM (SELECT * FROM accounts WHERE $1 = '%%' OR name ILIKE $1 ORDER BY name, id LIMIT {PAGE} OFFSET $2) a
+      FROM (SELECT * FROM accounts WHERE $1 = '%%' OR plain(name) ILIKE plain($1)
+             ORDER BY name, id LIMIT {PAGE} OFFSET $2) a
      ORDER BY name, id
 """
-# One statement instead of five. Of the jobs, the latest of each kind.
+# One statement instead of seven. Of the jobs, the latest of each kind.
 READ = f"""
     SELECT id, name, industry, website, {OPEN_VALUE} AS open_value,
            (SELECT coalesce(json_agg(c ORDER BY c.name), '[]')
               FROM (SELECT *, a.name AS account_name FROM contacts WHERE account_id = a.id) c) AS contacts,
            (SELECT coalesce(json_agg(d ORDER BY d.moved_at DESC), '[]')
-              FROM (SELECT *, a.name AS account_name FROM deals WHERE account_id = a.id) d) AS deals,
+              FROM (SELECT id, account_id, title, {VALUE}, stage, moved_at, a.name AS account_name
+                      FROM deals WHERE account_id = a.id) d) AS deals,
            (SELECT coalesce(json_agg(h ORDER BY h.created_at DESC), '[]')
               FROM (SELECT *, (SELECT name FROM users WHERE id = user_id) AS user_name
-                      FROM activities WHERE account_id = a.id ORDER BY created_at DESC LIMIT 100) h) AS activities,
+                      FROM activities WHERE account_id = a.id ORDER BY created_at DESC LIMIT $2) h) AS activities,
+           (SELECT count(*) FROM activities WHERE account_id = a.id) AS activity_count,
            (SELECT coalesce(json_agg(j ORDER BY j.kind), '[]')
               FROM (SELECT DISTINCT ON (kind) * FROM jobs WHERE account_id = a.id
-                     ORDER BY kind, created_at DESC) j) AS jobs
+                     ORDER BY kind, created_at DESC) j) AS jobs,
+           (SELECT coalesce(json_agg(j ORDER BY j.kind), '[]')
+              FROM (SELECT DISTINCT ON (kind) * FROM jobs WHERE account_id = a.id AND state = 'done'
+                     ORDER BY kind, created_at DESC) j) AS answers
       FROM accounts a WHERE id = $1
 """
 JOB = "id, kind, state, created_at, finished_at, answer, error"
+ACTIVITY = "id, kind, text, created_at, (SELECT name FROM users WHERE id = user_id) AS user_name"
 
 
 @router.get("", response_model=list[AccountOut])
@@ -112,17 +144,30 @@ async def add_account(body: AccountIn) -> Record:
 
 
 @router.get("/{account_id}", response_model=AccountPage)
-async def read_account(account_id: uuid.UUID) -> Record:
+async def read_account(
+    account_id: uuid.UUID,
+    activities: Annotated[int, Query(ge=1, le=100_000, description="How many of the latest activities.")] = 100,
+) -> Record:
     """Returns an account with everything that belongs to it."""
-    return await find("account", READ, account_id)
+    return await find("account", READ, account_id, activities)
+
+
+@router.patch("/{account_id}", response_model=AccountOut)
+async def change_account(account_id: uuid.UUID, body: AccountChange) -> Record:
+    """Changes some fields."""
+    return await change("account", "accounts", account_id, body, "id, name, industry, website")
 
 
 @router.put("/{account_id}", response_model=AccountOut)
-async def change_account(account_id: uuid.UUID, body: AccountIn) -> Record:
+async def replace_account(account_id: uuid.UUID, body: AccountIn) -> Record:
     """Replaces what people may set."""
-    query = """UPDATE accounts SET name = $2, industry = $3, website = $4 WHERE id = $1
-               RETURNING id, name, industry, website"""
-    return await find("account", query, account_id, body.name, body.industry, body.website)
+    return await change_account(account_id, AccountChange(**body.model_dump()))
+
+
+@router.delete("/{account_id}", status_code=204)
+async def delete_account(account_id: uuid.UUID) -> None:
+    """Deletes an account with its contacts, deals and activities; does nothing when it is gone already."""
+    await database.rows("DELETE FROM accounts WHERE id = $1", account_id)
 
 
 @router.post("/{account_id}/activities", status_code=201, response_model=ActivityOut)
@@ -135,10 +180,21 @@ async def add_activity(account_id: uuid.UUID, body: ActivityIn, user: CurrentUse
     return activity | {"user_name": user["name"]}
 
 
+@history.patch("/{activity_id}", response_model=ActivityOut)
+async def change_activity(activity_id: uuid.UUID, body: ActivityChange) -> Record:
+    """Corrects an entry."""
+    return await change("activity", "activities", activity_id, body, ACTIVITY)
+
+
+@history.delete("/{activity_id}", status_code=204)
+async def delete_activity(activity_id: uuid.UUID) -> None:
+    """Deletes an entry; does nothing when it is gone already."""
+    await database.rows("DELETE FROM activities WHERE id = $1", activity_id)
+
+
 @router.post("/{account_id}/jobs", status_code=202, response_model=JobOut)
 async def ask_agent(account_id: uuid.UUID, body: JobIn) -> Record:
     """Hands work to the agents. The answer appears on the account's page."""
-    await find_account(account_id)
     waiting = f"SELECT {JOB} FROM jobs WHERE account_id = $1 AND kind = $2 AND state = 'waiting'"
     job = await database.row(waiting, account_id, body.kind)
     if job is None:

@@ -3,12 +3,13 @@
 import uuid
 
 from fastapi import APIRouter, Depends
-from pydantic import BaseModel, Field
+from pydantic import BaseModel
 
 from crm import database
 from crm.auth import current_user
+from crm.changes import Change, change
 from crm.database import Record
-from crm.rows import PAGE, Filter, Offset, Row, containing, find, find_account
+from crm.rows import PAGE, Filter, Line, Name, Offset, Row, containing
 
 router = APIRouter(prefix="/api/contacts", tags=["contacts"], dependencies=[Depends(current_user)])
 
@@ -17,25 +18,41 @@ class ContactIn(BaseModel):
     """What people may set."""
 
     account_id: uuid.UUID
-    name: str = Field(min_length=1)
-    title: str = ""
-    email: str = ""
-    phone: str = ""
+    name: Name
+    title: Line = ""
+    email: Line = ""
+    phone: Line = ""
 
 
-class ContactOut(ContactIn, Row):
+class ContactChange(Change):
+    """Some fields of a contact."""
+
+    account_id: uuid.UUID | None = None
+    name: Name | None = None
+    title: Line | None = None
+    email: Line | None = None
+    phone: Line | None = None
+
+
+class ContactOut(Row):
     """A contact in a list."""
 
+    account_id: uuid.UUID
     account_name: str = ""
+    name: str
+    title: str
+    email: str
+    phone: str
 
 
 LIST = f"""
     SELECT c.id, account_id, c.name, title, email, phone, a.name AS account_name
       FROM contacts c JOIN accounts a ON a.id = account_id
-     WHERE $1 = '%%' OR concat_ws(' ', c.name, a.name, title) ILIKE $1
+     WHERE $1 = '%%' OR unaccent(concat_ws(' ', c.name, a.name, title)) ILIKE (SELECT plain($1))
      ORDER BY c.name, c.id LIMIT {PAGE} OFFSET $2
 """
 COLUMNS = "account_id, name, title, email, phone"
+ANSWER = f"id, {COLUMNS}, (SELECT name FROM accounts WHERE id = account_id) AS account_name"
 
 
 @router.get("", response_model=list[ContactOut])
@@ -47,18 +64,20 @@ async def list_contacts(q: Filter = "", offset: Offset = 0) -> list[Record]:
 @router.post("", status_code=201, response_model=ContactOut)
 async def add_contact(body: ContactIn) -> Record:
     """Adds a contact to an account."""
-    account = await find_account(body.account_id)
-    query = f"INSERT INTO contacts ({COLUMNS}) VALUES ($1, $2, $3, $4, $5) RETURNING id, {COLUMNS}"
-    return account | await database.row(query, body.account_id, body.name, body.title, body.email, body.phone)
+    query = f"INSERT INTO contacts ({COLUMNS}) VALUES ($1, $2, $3, $4, $5) RETURNING {ANSWER}"
+    return await database.row(query, body.account_id, body.name, body.title, body.email, body.phone)
+
+
+@router.patch("/{contact_id}", response_model=ContactOut)
+async def change_contact(contact_id: uuid.UUID, body: ContactChange) -> Record:
+    """Changes some fields."""
+    return await change("contact", "contacts", contact_id, body, ANSWER)
 
 
 @router.put("/{contact_id}", response_model=ContactOut)
-async def change_contact(contact_id: uuid.UUID, body: ContactIn) -> Record:
+async def replace_contact(contact_id: uuid.UUID, body: ContactIn) -> Record:
     """Replaces what people may set."""
-    account = await find_account(body.account_id)
-    query = f"UPDATE contacts SET ({COLUMNS}) = ($2, $3, $4, $5, $6) WHERE id = $1 RETURNING id, {COLUMNS}"
-    values = (body.account_id, body.name, body.title, body.email, body.phone)
-    return account | await find("contact", query, contact_id, *values)
+    return await change_contact(contact_id, ContactChange(**body.model_dump()))
 
 
 @router.delete("/{contact_id}", status_code=204)

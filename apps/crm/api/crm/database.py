@@ -19,6 +19,8 @@ CONNECTIONS_MAX = 20
 LOST = ("08", "57P0", "25006")
 # Those that blame a value: one that the type cannot hold, such as a zero byte in a text, or one too long for an index.
 BAD_VALUE = ("22", "54")
+# A foreign key leads nowhere. Requests set only those to accounts.
+NO_ACCOUNT = "23503"
 
 Record = dict[str, Any]
 # Set by `connected`.
@@ -96,6 +98,8 @@ async def failed(_: Request, error: Exception) -> Response:
     # Strangers must not be able to cause server errors, because those raise alerts.
     if (getattr(error, "sqlstate", None) or "").startswith(BAD_VALUE):
         return JSONResponse({"detail": "A value is too long, or has characters that cannot be stored."}, 422)
+    if getattr(error, "sqlstate", None) == NO_ACCOUNT:
+        return JSONResponse({"detail": "This account does not exist. Somebody may have deleted it."}, 404)
     if not is_lost(error):
         raise error
     detail = "The database is not available. Try again in a few seconds."

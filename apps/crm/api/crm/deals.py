@@ -2,26 +2,31 @@
 
 import uuid
 from datetime import datetime
+from decimal import Decimal
+from typing import Annotated
 
 from fastapi import APIRouter, Depends
 from pydantic import BaseModel, Field
 
 from crm import database
 from crm.auth import current_user
+from crm.changes import Change, change
 from crm.database import Record
 from crm.metrics import FEATURES
 from crm.models import Stage
-from crm.rows import PAGE, Offset, Row, find, find_account
+from crm.rows import PAGE, Euros, Name, Offset, Row
 
 router = APIRouter(prefix="/api/deals", tags=["deals"], dependencies=[Depends(current_user)])
+
+Amount = Annotated[Decimal, Field(ge=0, le=10**12, decimal_places=2)]
 
 
 class DealIn(BaseModel):
     """A new deal."""
 
     account_id: uuid.UUID
-    title: str = Field(min_length=1)
-    value: int = Field(ge=0, le=10**12)
+    title: Name
+    value: Amount
     stage: Stage = Stage.LEAD
 
 
@@ -31,19 +36,35 @@ class DealOut(Row):
     account_id: uuid.UUID
     account_name: str = ""
     title: str
-    value: int
+    value: Euros
     stage: Stage
     moved_at: datetime
 
 
-class Move(BaseModel):
-    """Another stage; the rest of the deal stays as somebody else may have changed it meanwhile."""
+class DealChange(Change):
+    """Some fields of a deal."""
 
-    stage: Stage
+    stage: Stage | None = None
+    account_id: uuid.UUID | None = None
+    title: Name | None = None
+    value: Amount | None = None
+
+    def columns(self) -> Record:
+        """The table has euros and cents apart."""
+        columns = super().columns()
+        if self.value is not None:
+            columns["value"], columns["cents"] = euros_and_cents(self.value)
+        return columns
 
 
-ANSWER = """
-    id, account_id, title, value, stage, moved_at, (SELECT name FROM accounts WHERE id = account_id) AS account_name
+def euros_and_cents(amount: Decimal) -> tuple[int, int]:
+    """Splits an amount."""
+    return divmod(int(amount * 100), 100)
+
+
+VALUE = "(value * 100 + cents)::float8 / 100 AS value"
+ANSWER = f"""
+    id, account_id, title, {VALUE}, stage, moved_at, (SELECT name FROM accounts WHERE id = account_id) AS account_name
 """
 LIST = f"""
     SELECT {ANSWER}
@@ -51,7 +72,7 @@ LIST = f"""
              ORDER BY moved_at DESC, id DESC LIMIT {PAGE} OFFSET $1) page
      ORDER BY moved_at DESC, id DESC
 """
-MOVE = "stage = $2, moved_at = CASE WHEN stage = $2 THEN moved_at ELSE now() END"
+MOVE = "moved_at = CASE WHEN stage = $2 THEN moved_at ELSE now() END"
 
 
 @router.get("", response_model=list[DealOut])
@@ -63,24 +84,24 @@ async def list_deals(offset: Offset = 0) -> list[Record]:
 @router.post("", status_code=201, response_model=DealOut)
 async def add_deal(body: DealIn) -> Record:
     """Adds a deal to the board."""
-    await find_account(body.account_id)
-    query = f"INSERT INTO deals (account_id, title, value, stage) VALUES ($1, $2, $3, $4) RETURNING {ANSWER}"
-    return await database.row(query, body.account_id, body.title, body.value, body.stage)
+    query = f"""INSERT INTO deals (account_id, title, stage, value, cents) VALUES ($1, $2, $3, $4, $5)
+                RETURNING {ANSWER}"""
+    return await database.row(query, body.account_id, body.title, body.stage, *euros_and_cents(body.value))
 
 
 @router.patch("/{deal_id}", response_model=DealOut)
-async def move_deal(deal_id: uuid.UUID, body: Move) -> Record:
-    """Moves a deal to another stage."""
+async def change_deal(deal_id: uuid.UUID, body: DealChange) -> Record:
+    """Changes some fields, such as the stage."""
+    if body.stage is None:
+        return await change("deal", "deals", deal_id, body, ANSWER)
     FEATURES.labels("move_deal").inc()
-    return await find("deal", f"UPDATE deals SET {MOVE} WHERE id = $1 RETURNING {ANSWER}", deal_id, body.stage)
+    return await change("deal", "deals", deal_id, body, ANSWER, also=MOVE)
 
 
 @router.put("/{deal_id}", response_model=DealOut)
-async def change_deal(deal_id: uuid.UUID, body: DealIn) -> Record:
+async def replace_deal(deal_id: uuid.UUID, body: DealIn) -> Record:
     """Replaces what people may set."""
-    await find_account(body.account_id)
-    query = f"UPDATE deals SET {MOVE}, account_id = $3, title = $4, value = $5 WHERE id = $1 RETURNING {ANSWER}"
-    return await find("deal", query, deal_id, body.stage, body.account_id, body.title, body.value)
+    return await change_deal(deal_id, DealChange(**body.model_dump()))
 
 
 @router.delete("/{deal_id}", status_code=204)

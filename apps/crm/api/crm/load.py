@@ -64,7 +64,7 @@ async def requests() -> None:
                 "account": f"GET {account}",
                 # People type the first letters of a company or a person.
                 "search": f"GET /api/search?q={quote(pick.choice([deal['name'], pick.choice(sample.LAST)])[:5])}",
-                "pipeline": "GET /api/deals",
+                "pipeline": "GET /api/board?max_age=5",
                 "accounts": "GET /api/accounts",
                 "contacts": "GET /api/contacts",
                 "session": "GET /api/session",

@@ -7,10 +7,24 @@ from fastapi import FastAPI, Request, Response
 from fastapi.exceptions import RequestValidationError
 from fastapi.responses import JSONResponse
 from starlette.datastructures import MutableHeaders
+from starlette.middleware.body_limit import RequestBodyLimitMiddleware
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from crm import accounts, auth, contacts, deals, metrics, search
+from crm import accounts, auth, board, contacts, deals, metrics, search
+from crm.changes import Conflict, conflict
 from crm.database import connected, failed, ping
+
+# The longest note fits, even if each of its characters is an escaped emoji.
+BODY_BYTES_MAX = 256 * 1024
+# What people read beside a field, by the type of pydantic's error.
+REASONS = {
+    "string_too_short": "Fill this in.",
+    "string_pattern_mismatch": "Fill this in.",
+    "string_too_long": "This can have at most {max_length:,} characters.",
+    "greater_than_equal": "This must be at least {ge:,}.",
+    "less_than_equal": "This can be at most {le:,}.",
+    "decimal_max_places": "This can have at most {decimal_places} digits for cents.",
+}
 
 
 @asynccontextmanager
@@ -47,19 +61,25 @@ app = FastAPI(
 )
 app.state.stopping = False
 app.state.met_database = False
+app.add_middleware(RequestBodyLimitMiddleware, max_body_size=BODY_BYTES_MAX)
 app.add_middleware(metrics.CountRequests)
 app.add_middleware(LeaveConnections)
 for failure in (asyncpg.InterfaceError, asyncpg.PostgresError, OSError):
     app.add_exception_handler(failure, failed)
+app.add_exception_handler(Conflict, conflict)
 # FastAPI tries routes in this order, so the busiest come first.
-for module in (accounts, search, deals, contacts, auth, metrics):
+for module in (accounts, search, board, deals, contacts, auth, metrics):
     app.include_router(module.router)
+app.include_router(accounts.history)
 
 
 @app.exception_handler(RequestValidationError)
 async def invalid(_: Request, error: RequestValidationError) -> Response:
     """Says what is wrong with a request. FastAPI's own answer repeats the input, and fails if that is not JSON."""
-    detail = [{key: problem[key] for key in ("type", "loc", "msg")} for problem in error.errors()]
+    detail = []
+    for problem in error.errors():
+        reason = REASONS.get(problem["type"], "").format(**problem.get("ctx", {}))
+        detail.append({"type": problem["type"], "loc": problem["loc"], "msg": reason or problem["msg"]})
     return JSONResponse({"detail": detail}, 422)
 
 

@@ -7,6 +7,7 @@ from prometheus_client import CONTENT_TYPE_LATEST, Counter, Gauge, Histogram, ge
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 from crm import database
+from crm.rows import SUM
 
 # The name that most frameworks use, so that `ennead app list` and ready-made dashboards find it.
 SECONDS = Histogram(
@@ -57,7 +58,7 @@ async def metrics() -> Response:
     PIPELINE.clear()
     try:
         users = await database.first_read("SELECT count(*) FROM users WHERE seen_at > now() - interval '15 minutes'")
-        stages = await database.rows("SELECT stage, sum(value) FROM deals GROUP BY stage")
+        stages = await database.rows(f"SELECT stage, {SUM} AS sum FROM deals GROUP BY stage")
         ACTIVE_USERS.set(users["count"])
         for stage in stages:
             PIPELINE.labels(stage["stage"]).set(stage["sum"])

@@ -5,7 +5,7 @@ import uuid
 from datetime import datetime
 from typing import ClassVar
 
-from sqlalchemy import BigInteger, DateTime, ForeignKey, Index, Text, func, text
+from sqlalchemy import BigInteger, DateTime, ForeignKey, Index, SmallInteger, Text, column, func, text
 from sqlalchemy.orm import DeclarativeBase, Mapped, mapped_column
 
 
@@ -18,9 +18,10 @@ class Base(DeclarativeBase):
     created_at: Mapped[datetime] = mapped_column(server_default=func.now())
 
 
-def searched(table: str, column: str) -> Index:
-    """Returns an index that serves ILIKE '%part of a word%'."""
-    return Index(f"ix_{table}_{column}", column, postgresql_using="gin", postgresql_ops={column: "gin_trgm_ops"})
+def searched(name: str, expression: str) -> Index:
+    """Returns an index that serves ILIKE '%part of a word%'. The function `plain` removes accents."""
+    words = column(expression, is_literal=True).label("words")
+    return Index(name, words, postgresql_using="gin", postgresql_ops={"words": "gin_trgm_ops"})
 
 
 class Stage(enum.StrEnum):
@@ -45,11 +46,17 @@ class User(Base):
     seen_at: Mapped[datetime | None]
 
 
+class EndedSession(Base):
+    """A cookie whose user has signed out. It is kept until the cookie has expired."""
+
+    __tablename__ = "ended_sessions"
+
+
 class Account(Base):
     """A company that we sell to."""
 
     __tablename__ = "accounts"
-    __table_args__ = (searched("accounts", "name"), Index("ix_accounts_order", "name", "id"))
+    __table_args__ = (searched("ix_accounts_search", "plain(name)"), Index("ix_accounts_order", "name", "id"))
 
     name: Mapped[str]
     industry: Mapped[str] = mapped_column(server_default="")
@@ -61,8 +68,8 @@ class Contact(Base):
 
     __tablename__ = "contacts"
     __table_args__ = (
-        searched("contacts", "name"),
-        searched("contacts", "email"),
+        searched("ix_contacts_search", "plain((name || ' ') || email)"),
+        searched("ix_contacts_phone", "regexp_replace(phone, '[^0-9]', '', 'g')"),
         Index("ix_contacts_order", "name", "id"),
     )
 
@@ -77,12 +84,18 @@ class Deal(Base):
     """A possible sale."""
 
     __tablename__ = "deals"
-    __table_args__ = (searched("deals", "title"), Index("ix_deals_order", "moved_at", "id"))
+    __table_args__ = (
+        searched("ix_deals_search", "plain(title)"),
+        Index("ix_deals_order", "moved_at", "id"),
+        Index("ix_deals_board", "stage", "moved_at", "id"),
+    )
 
     account_id: Mapped[uuid.UUID] = mapped_column(ForeignKey("accounts.id", ondelete="CASCADE"), index=True)
     title: Mapped[str]
     value: Mapped[int] = mapped_column(BigInteger)
     """In whole euros."""
+    cents: Mapped[int] = mapped_column(SmallInteger, server_default="0")
+    """What the deal is worth above `value`, from 0 to 99."""
     stage: Mapped[str] = mapped_column(server_default=Stage.LEAD)
     moved_at: Mapped[datetime] = mapped_column(server_default=func.now())
 

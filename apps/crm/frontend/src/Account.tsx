@@ -1,45 +1,52 @@
-import { Anchor, Badge, Button, Grid, Group, Loader, Paper, SegmentedControl, Stack, Text, Textarea, Timeline, Title } from "@mantine/core";
-import { useForm } from "@mantine/form";
-import { useDisclosure } from "@mantine/hooks";
-import { IconMail, IconNote, IconPencil, IconPhone, IconPlus, IconUsers } from "@tabler/icons-react";
-import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
+import { Anchor, Badge, Button, Grid, Group, Paper, Stack, Text, Title } from "@mantine/core";
+import { IconPencil, IconPlus } from "@tabler/icons-react";
+import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
-import { useParams } from "react-router";
+import { useNavigate, useParams } from "react-router";
 
 import { AccountForm } from "./AccountForm";
-import { type AccountPage, type ActivityKind, api, type Contact, date, type Deal, euros } from "./api";
+import { type Account, type AccountPage, api, type Contact, type Deal, euros } from "./api";
 import { Assistant } from "./Assistant";
 import { ContactForm } from "./ContactForm";
 import { ContactRow } from "./Contacts";
 import { DealForm } from "./DealForm";
+import { QueryState } from "./Failure";
+import { History } from "./History";
+import { useEditing } from "./kept";
 import { COLORS } from "./Pipeline";
 
-const ICONS = { note: IconNote, call: IconPhone, email: IconMail, meeting: IconUsers };
+const ACTIVITIES = 100;
 
 export function AccountView() {
-  const { id } = useParams();
-  const [editing, edit] = useDisclosure();
-  const { data: account } = useQuery({
-    queryKey: ["account", id],
-    queryFn: () => api<AccountPage>("GET", `/accounts/${id}`),
+  const { id = "" } = useParams();
+  const navigate = useNavigate();
+  const [editing, edit] = useEditing<Account>("account");
+  const [activities, setActivities] = useState(ACTIVITIES);
+  const query = useQuery({
+    queryKey: ["account", id, activities],
+    queryFn: () => api<AccountPage>("GET", `/accounts/${encodeURIComponent(id)}?activities=${activities}`),
+    placeholderData: keepPreviousData,
     // An agent is at work: its answer appears by itself.
     refetchInterval: ({ state }) => (state.data?.jobs.some((job) => job.state === "waiting") ? 1_000 : false),
   });
-  if (!account) return <Loader />;
+  const account = query.data;
+  if (!account) return <QueryState query={query} />;
+  const site = account.website.replace(/^https?:\/\//i, "");
   return (
     <>
+      <QueryState query={query} />
       <Group justify="space-between">
         <Title order={2}>{account.name}</Title>
-        <Button variant="default" size="xs" leftSection={<IconPencil size={14} />} onClick={edit.open}>
+        <Button variant="default" size="xs" leftSection={<IconPencil size={14} />} onClick={() => edit({})}>
           Edit
         </Button>
       </Group>
       <Text c="dimmed" mb="md">
         {account.industry}
         {account.industry && account.website && " · "}
-        {/^https?:/.test(account.website) && (
-          <Anchor href={account.website} target="_blank" rel="noreferrer">
-            {account.website.replace(/^https?:\/\//, "")}
+        {site && (
+          <Anchor href={site === account.website ? `https://${site}` : account.website} target="_blank" rel="noreferrer">
+            {site}
           </Anchor>
         )}
       </Text>
@@ -47,7 +54,7 @@ export function AccountView() {
         <Grid.Col span={{ base: 12, md: 7 }}>
           <Stack>
             <Assistant account={account} />
-            <History account={account} />
+            <History account={account} onMore={() => setActivities(activities + ACTIVITIES)} />
           </Stack>
         </Grid.Col>
         <Grid.Col span={{ base: 12, md: 5 }}>
@@ -57,18 +64,18 @@ export function AccountView() {
           </Stack>
         </Grid.Col>
       </Grid>
-      {editing && <AccountForm account={account} onClose={() => edit.close()} />}
+      {editing && <AccountForm account={account} onClose={() => edit()} onDeleted={() => navigate("/accounts")} />}
     </>
   );
 }
 
 function Deals({ account }: { account: AccountPage }) {
-  const [editing, edit] = useState<Partial<Deal> | null>(null);
+  const [editing, edit] = useEditing<Deal>("deal");
   return (
     <Paper withBorder>
       <Group justify="space-between" p="md" pb="xs">
         <Title order={4}>Deals</Title>
-        <Button size="compact-sm" variant="subtle" leftSection={<IconPlus size={14} />} onClick={() => edit({ account_id: account.id })}>
+        <Button size="compact-sm" variant="subtle" leftSection={<IconPlus size={14} />} onClick={() => edit(within(account))}>
           Add
         </Button>
       </Group>
@@ -88,18 +95,18 @@ function Deals({ account }: { account: AccountPage }) {
         </div>
       ))}
       {account.deals.length === 0 && <Empty>No deals yet.</Empty>}
-      {editing && <DealForm deal={editing} onClose={() => edit(null)} />}
+      {editing && <DealForm deal={editing} onClose={() => edit()} />}
     </Paper>
   );
 }
 
 function People({ account }: { account: AccountPage }) {
-  const [editing, edit] = useState<Partial<Contact> | null>(null);
+  const [editing, edit] = useEditing<Contact>("contact");
   return (
     <Paper withBorder>
       <Group justify="space-between" p="md" pb="xs">
         <Title order={4}>Contacts</Title>
-        <Button size="compact-sm" variant="subtle" leftSection={<IconPlus size={14} />} onClick={() => edit({ account_id: account.id })}>
+        <Button size="compact-sm" variant="subtle" leftSection={<IconPlus size={14} />} onClick={() => edit(within(account))}>
           Add
         </Button>
       </Group>
@@ -107,53 +114,12 @@ function People({ account }: { account: AccountPage }) {
         <ContactRow key={contact.id} contact={contact} onOpen={edit} />
       ))}
       {account.contacts.length === 0 && <Empty>Nobody yet.</Empty>}
-      {editing && <ContactForm contact={editing} onClose={() => edit(null)} />}
+      {editing && <ContactForm contact={editing} onClose={() => edit()} />}
     </Paper>
   );
 }
 
-function History({ account }: { account: AccountPage }) {
-  const queries = useQueryClient();
-  const form = useForm({ initialValues: { kind: "note" as ActivityKind, text: "" } });
-  const add = useMutation({
-    mutationFn: (activity: typeof form.values) => api("POST", `/accounts/${account.id}/activities`, activity),
-    onSuccess: () => {
-      form.reset();
-      return queries.invalidateQueries({ queryKey: ["account", account.id] });
-    },
-  });
-  return (
-    <Paper withBorder p="md">
-      <Title order={4} mb="sm">
-        Activities
-      </Title>
-      <form onSubmit={form.onSubmit((activity) => add.mutate(activity))}>
-        <Stack gap="xs" mb="lg">
-          <Textarea placeholder="What happened?" aria-label="What happened?" autosize minRows={2} required {...form.getInputProps("text")} />
-          <Group justify="space-between">
-            <SegmentedControl size="xs" className="kinds" data={["note", "call", "email", "meeting"]} {...form.getInputProps("kind")} />
-            <Button type="submit" size="xs" loading={add.isPending}>
-              Add
-            </Button>
-          </Group>
-        </Stack>
-      </form>
-      <Timeline bulletSize={26} lineWidth={2} active={account.activities.length}>
-        {account.activities.map((activity) => {
-          const Icon = ICONS[activity.kind];
-          return (
-            <Timeline.Item key={activity.id} bullet={<Icon size={14} />}>
-              <Text size="sm">{activity.text}</Text>
-              <Text size="xs" c="dimmed" mt={2}>
-                {activity.user_name}, {date(activity.created_at)}
-              </Text>
-            </Timeline.Item>
-          );
-        })}
-      </Timeline>
-    </Paper>
-  );
-}
+const within = (account: Account) => ({ account_id: account.id, account_name: account.name });
 
 function Empty({ children }: { children: string }) {
   return (

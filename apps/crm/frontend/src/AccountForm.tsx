@@ -1,24 +1,20 @@
 import { TextInput } from "@mantine/core";
-import { useForm } from "@mantine/form";
 
 import type { Account } from "./api";
-import { RowForm, useRow } from "./RowForm";
+import { useRow } from "./row";
+import { RowForm } from "./RowForm";
+
+type Props = { account: Partial<Account>; onClose: (saved?: Account) => void; onDeleted?: () => void };
 
 // Changes an account; adds one when `account` has no id.
-export function AccountForm({ account, onClose }: { account: Partial<Account>; onClose: (saved?: Account) => void }) {
-  const { save } = useRow<Account>("/accounts", account.id, onClose);
+export function AccountForm({ account, onClose, onDeleted }: Props) {
   const { name = "", industry = "", website = "" } = account;
-  const form = useForm({ initialValues: { name, industry, website } });
+  const row = useRow({ path: "/accounts", id: account.id, stored: { name, industry, website }, onClose, onDeleted });
   return (
-    <RowForm
-      title={account.id ? "Edit account" : "Add account"}
-      onClose={onClose}
-      onSubmit={form.onSubmit((values) => save.mutate(values))}
-      saving={save.isPending}
-    >
-      <TextInput label="Name" required data-autofocus {...form.getInputProps("name")} />
-      <TextInput label="Industry" {...form.getInputProps("industry")} />
-      <TextInput label="Website" type="url" placeholder="https://" {...form.getInputProps("website")} />
+    <RowForm row={row} title={account.id ? "Edit account" : "Add account"} question={`Delete ${name} with all its deals, contacts and activities?`}>
+      <TextInput label="Name" dir="auto" required data-autofocus {...row.field("name")} />
+      <TextInput label="Industry" dir="auto" {...row.field("industry")} />
+      <TextInput label="Website" inputMode="url" placeholder="www.example.com" {...row.field("website")} />
     </RowForm>
   );
 }

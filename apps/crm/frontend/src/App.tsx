@@ -1,10 +1,13 @@
 import { AppShell, Avatar, Center, Group, Loader, Menu, NavLink, Text, UnstyledButton } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
 import { IconAddressBook, IconBuilding, IconLayoutKanban, IconLogout } from "@tabler/icons-react";
 import { useMutation, useQuery, useQueryClient } from "@tanstack/react-query";
 import { lazy, Suspense } from "react";
 import { Link, Navigate, Route, Routes, useLocation } from "react-router";
 
 import { api, ApiError, type User } from "./api";
+import { PageFailure, QueryState } from "./Failure";
+import { hasDrafts, keepOnlyFor } from "./kept";
 import { SearchBox } from "./SearchBox";
 import { SignIn } from "./SignIn";
 
@@ -22,7 +25,9 @@ const PAGES = [
 
 async function whoAmI(): Promise<User | null> {
   try {
-    return await api<User>("GET", "/session");
+    const user = await api<User>("GET", "/session");
+    keepOnlyFor(user.email);
+    return user;
   } catch (error) {
     if (error instanceof ApiError && error.status === 401) return null;
     throw error;
@@ -31,7 +36,7 @@ async function whoAmI(): Promise<User | null> {
 
 export function App() {
   const me = useQuery({ queryKey: ["me"], queryFn: whoAmI, staleTime: Infinity });
-  if (me.isPending) return <Center h="100dvh" children={<Loader />} />;
+  if (me.data === undefined) return <Center h="100dvh" children={<QueryState query={me} />} />;
   return me.data ? <Shell user={me.data} /> : <SignIn />;
 }
 
@@ -80,15 +85,17 @@ function Shell({ user }: { user: User }) {
         </Group>
       </AppShell.Footer>
       <AppShell.Main>
-        <Suspense fallback={<Loader />}>
-          <Routes>
-            <Route path="/pipeline" element={<Pipeline />} />
-            <Route path="/accounts" element={<Accounts />} />
-            <Route path="/accounts/:id" element={<AccountView />} />
-            <Route path="/contacts" element={<Contacts />} />
-            <Route path="*" element={<Navigate to="/pipeline" replace />} />
-          </Routes>
-        </Suspense>
+        <PageFailure key={pathname}>
+          <Suspense fallback={<Loader />}>
+            <Routes>
+              <Route path="/pipeline" element={<Pipeline />} />
+              <Route path="/accounts" element={<Accounts />} />
+              <Route path="/accounts/:id" element={<AccountView />} />
+              <Route path="/contacts" element={<Contacts />} />
+              <Route path="*" element={<Navigate to="/pipeline" replace />} />
+            </Routes>
+          </Suspense>
+        </PageFailure>
       </AppShell.Main>
     </AppShell>
   );
@@ -99,10 +106,16 @@ function UserMenu({ user }: { user: User }) {
   const signOut = useMutation({
     mutationFn: () => api("DELETE", "/session"),
     onSuccess: () => {
-      queries.clear();
       queries.setQueryData(["me"], null);
+      queries.removeQueries({ predicate: ({ queryKey }) => queryKey[0] !== "me" });
+      keepOnlyFor(null);
     },
+    onError: ({ message }) => notifications.show({ color: "red", title: "You are still signed in", message }),
   });
+
+  function leave() {
+    if (!hasDrafts() || confirm("You have typed something that is not saved. Sign out anyway?")) signOut.mutate();
+  }
   return (
     <Menu position="bottom-end">
       <Menu.Target>
@@ -112,7 +125,7 @@ function UserMenu({ user }: { user: User }) {
       </Menu.Target>
       <Menu.Dropdown>
         <Menu.Label>{user.email}</Menu.Label>
-        <Menu.Item leftSection={<IconLogout size={16} />} onClick={() => signOut.mutate()}>
+        <Menu.Item leftSection={<IconLogout size={16} />} onClick={leave}>
           Sign out
         </Menu.Item>
       </Menu.Dropdown>

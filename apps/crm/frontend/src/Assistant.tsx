@@ -17,6 +17,7 @@ export function Assistant({ account }: { account: AccountPage }) {
     mutationFn: (kind: JobKind) => api("POST", `/accounts/${account.id}/jobs`, { kind }),
     onSuccess: () => queries.invalidateQueries({ queryKey: ["account", account.id] }),
   });
+  const answer = (job: Job) => account.answers.find(({ kind }) => kind === job.kind);
   const jobs = KINDS.flatMap(({ kind, title }) => account.jobs.filter((job) => job.kind === kind).map((job) => ({ job, title })));
   return (
     <Paper withBorder p="md" className="assistant">
@@ -35,15 +36,15 @@ export function Assistant({ account }: { account: AccountPage }) {
             <Text size="sm" fw={600}>
               {title}
             </Text>
-            {job.finished_at && (
-              <Text size="xs" c="dimmed">
-                {date(job.finished_at)}
-              </Text>
-            )}
+            <Text size="xs" c="dimmed">
+              {answer(job)?.finished_at && date(answer(job)!.finished_at!)}
+            </Text>
           </Group>
-          <Answer job={job} />
+          <Progress job={job} />
+          {answer(job) && <Answer job={answer(job)!} />}
         </section>
       ))}
+      {ask.error && <Alert color="red" mt="sm" children={ask.error.message} />}
       <Group gap="xs" mt="md">
         {KINDS.map(({ kind, ask: label }) => (
           <Button
@@ -61,8 +62,8 @@ export function Assistant({ account }: { account: AccountPage }) {
   );
 }
 
-function Answer({ job }: { job: Job }) {
-  if (job.state === "failed") return <Alert color="red">{job.error}</Alert>;
+function Progress({ job }: { job: Job }) {
+  if (job.state === "failed") return <Alert color="red" my="xs" title="The assistant could not answer" children={job.error} />;
   if (job.state === "waiting")
     return (
       <Group gap="xs">
@@ -72,9 +73,13 @@ function Answer({ job }: { job: Job }) {
         </Text>
       </Group>
     );
+  return null;
+}
+
+function Answer({ job }: { job: Job }) {
   return (
     <>
-      <Text size="sm" className="answer">
+      <Text size="sm" className="typed" dir="auto">
         {job.answer}
       </Text>
       {job.kind === "follow_up" && (

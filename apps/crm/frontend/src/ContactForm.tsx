@@ -1,27 +1,21 @@
 import { TextInput } from "@mantine/core";
-import { useForm } from "@mantine/form";
 
 import type { Contact } from "./api";
-import { AccountSelect, needsAccount, RowForm, useRow } from "./RowForm";
+import { useRow } from "./row";
+import { AccountSelect, needsAccount, RowForm, showAccount } from "./RowForm";
 
 // Changes a contact; adds one when `contact` has no id.
 export function ContactForm({ contact, onClose }: { contact: Partial<Contact>; onClose: () => void }) {
-  const { save, remove } = useRow("/contacts", contact.id, onClose);
-  const { account_id = "", name = "", title = "", email = "", phone = "" } = contact;
-  const form = useForm({ initialValues: { account_id, name, title, email, phone }, validate: needsAccount });
+  const { account_id = "", account_name = "", name = "", title = "", email = "", phone = "" } = contact;
+  const stored = { account_id, name, title, email, phone };
+  const row = useRow({ path: "/contacts", id: contact.id, stored, parse: needsAccount, show: showAccount, onClose });
   return (
-    <RowForm
-      title={contact.id ? `Contact at ${contact.account_name}` : "Add contact"}
-      onClose={onClose}
-      onSubmit={form.onSubmit((values) => save.mutate(values))}
-      saving={save.isPending}
-      onDelete={contact.id ? () => remove.mutate() : undefined}
-    >
-      <TextInput label="Name" required data-autofocus {...form.getInputProps("name")} />
-      {!contact.account_id && <AccountSelect {...form.getInputProps("account_id")} />}
-      <TextInput label="Role" {...form.getInputProps("title")} />
-      <TextInput label="Email" type="email" {...form.getInputProps("email")} />
-      <TextInput label="Phone" type="tel" {...form.getInputProps("phone")} />
+    <RowForm row={row} title={contact.id ? "Edit contact" : "Add contact"} question={`Delete ${name}?`}>
+      <TextInput label="Name" dir="auto" required data-autofocus {...row.field("name")} />
+      <AccountSelect first={{ id: account_id, name: account_name }} {...row.field("account_id")} />
+      <TextInput label="Role" dir="auto" {...row.field("title")} />
+      <TextInput label="Email" type="email" {...row.field("email")} />
+      <TextInput label="Phone" type="tel" {...row.field("phone")} />
     </RowForm>
   );
 }

@@ -1,17 +1,18 @@
-import { Anchor, Avatar, Button, Group, Loader, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
+import { Anchor, Avatar, Button, Group, Paper, Stack, Text, TextInput, Title } from "@mantine/core";
 import { IconFilter, IconPlus } from "@tabler/icons-react";
 import { useState } from "react";
 import { Link } from "react-router";
 
 import type { Contact } from "./api";
 import { ContactForm } from "./ContactForm";
+import { QueryState } from "./Failure";
+import { useEditing } from "./kept";
 import { usePages } from "./pages";
 
 export function Contacts() {
   const [filter, setFilter] = useState("");
-  const [editing, edit] = useState<Partial<Contact> | null>(null);
-  const { rows: shown, more } = usePages<Contact>("contacts", filter);
-  if (!shown) return <Loader />;
+  const [editing, edit] = useEditing<Contact>("contact");
+  const { query, rows: shown = [], more } = usePages<Contact>("contacts", filter);
   return (
     <>
       <Group justify="space-between" mb="md">
@@ -30,18 +31,19 @@ export function Contacts() {
         value={filter}
         onChange={(event) => setFilter(event.currentTarget.value)}
       />
+      <QueryState query={query} />
       <Paper withBorder>
         {shown.map((contact) => (
           <ContactRow key={contact.id} contact={contact} onOpen={edit} withAccount />
         ))}
-        {shown.length === 0 && (
+        {query.isSuccess && shown.length === 0 && (
           <Text p="md" c="dimmed">
             No contact matches.
           </Text>
         )}
       </Paper>
       {more}
-      {editing && <ContactForm contact={editing} onClose={() => edit(null)} />}
+      {editing && <ContactForm contact={editing} onClose={() => edit()} />}
     </>
   );
 }
@@ -71,12 +73,16 @@ export function ContactRow({ contact, onOpen, withAccount }: RowProps) {
         </div>
       </Group>
       <Stack gap={0} className="reach">
-        <Anchor href={`mailto:${contact.email}`} size="sm">
-          {contact.email}
-        </Anchor>
-        <Anchor href={`tel:${contact.phone.replaceAll(" ", "")}`} size="sm" c="dimmed">
-          {contact.phone}
-        </Anchor>
+        {contact.email && (
+          <Anchor href={`mailto:${encodeURIComponent(contact.email).replace("%40", "@")}`} size="sm">
+            {contact.email}
+          </Anchor>
+        )}
+        {contact.phone && (
+          <Anchor href={`tel:${contact.phone.replaceAll(" ", "")}`} size="sm" c="dimmed">
+            {contact.phone}
+          </Anchor>
+        )}
       </Stack>
     </div>
   );

@@ -1,41 +1,39 @@
-import { NumberInput, Select, TextInput } from "@mantine/core";
-import { useForm } from "@mantine/form";
+import { Select, TextInput } from "@mantine/core";
 
-import { type Deal, type Stage, STAGES } from "./api";
-import { AccountSelect, needsAccount, RowForm, useRow } from "./RowForm";
+import { parseAmount } from "./amount";
+import { type Deal, euros, STAGES } from "./api";
+import { refusal, useRow } from "./row";
+import { AccountSelect, needsAccount, RowForm, showAccount } from "./RowForm";
+
+type Values = { account_id: string; title: string; value: string | number; stage: string };
+
+function parse(values: Values): Values {
+  const value = parseAmount(String(values.value));
+  if (value === null) throw refusal("value", "Write an amount such as 1500, 1500.50 or 25k.");
+  return { ...needsAccount(values), value };
+}
+
+const show = (name: string, deal: Deal) => (name === "value" ? euros(deal.value) : showAccount(name, deal));
 
 // Changes a deal; adds one when `deal` has no id.
 export function DealForm({ deal, onClose }: { deal: Partial<Deal>; onClose: () => void }) {
-  const { save, remove } = useRow("/deals", deal.id, onClose);
-  const form = useForm({
-    initialValues: {
-      account_id: deal.account_id ?? "",
-      title: deal.title ?? "",
-      value: deal.value ?? 10_000,
-      stage: deal.stage ?? ("lead" as Stage),
-    },
-    validate: needsAccount,
-  });
+  const { account_id = "", account_name = "", title = "", value = "", stage = "lead" } = deal;
+  const row = useRow({ path: "/deals", id: deal.id, stored: { account_id, title, value, stage }, parse, show, onClose });
+  const amount = parseAmount(String(row.values.value));
   return (
-    <RowForm
-      title={deal.id ? `Deal with ${deal.account_name}` : "Add deal"}
-      onClose={onClose}
-      onSubmit={form.onSubmit((values) => save.mutate(values))}
-      saving={save.isPending}
-      onDelete={deal.id ? () => remove.mutate() : undefined}
-    >
-      <TextInput label="Title" placeholder="Yearly licence" required data-autofocus {...form.getInputProps("title")} />
-      {!deal.account_id && <AccountSelect {...form.getInputProps("account_id")} />}
-      <NumberInput
+    <RowForm row={row} title={deal.id ? "Edit deal" : "Add deal"} question={`Delete ${title}?`}>
+      <TextInput label="Title" dir="auto" placeholder="Yearly licence" required data-autofocus {...row.field("title")} />
+      <AccountSelect first={{ id: account_id, name: account_name }} {...row.field("account_id")} />
+      <TextInput
         label="Value"
         required
-        min={0}
-        allowDecimal={false}
-        thousandSeparator=","
-        prefix="€"
-        {...form.getInputProps("value")}
+        inputMode="decimal"
+        leftSection="€"
+        description={amount === null ? "Such as 1500.50 or 25k" : euros(amount)}
+        inputWrapperOrder={["label", "input", "description", "error"]}
+        {...row.field("value")}
       />
-      <Select label="Stage" data={STAGES} allowDeselect={false} {...form.getInputProps("stage")} />
+      <Select label="Stage" data={[...STAGES]} allowDeselect={false} {...row.field("stage")} />
     </RowForm>
   );
 }

@@ -1,13 +1,15 @@
 import { DragDropContext, Draggable, Droppable, type DropResult } from "@hello-pangea/dnd";
-import { Anchor, Badge, Button, Group, Loader, Paper, Stack, Text, Title } from "@mantine/core";
+import { Anchor, Badge, Button, Group, Paper, Stack, Text, Title } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
 import { IconPlus } from "@tabler/icons-react";
-import { type InfiniteData, useMutation, useQueryClient } from "@tanstack/react-query";
+import { keepPreviousData, useMutation, useMutationState, useQuery, useQueryClient } from "@tanstack/react-query";
 import { useState } from "react";
 import { Link } from "react-router";
 
-import { api, date, type Deal, euros, type Stage, STAGES } from "./api";
+import { api, type Board, date, type Deal, euros, sinceLastWrite, type Stage, STAGES, type Total } from "./api";
 import { DealForm } from "./DealForm";
-import { usePages } from "./pages";
+import { QueryState } from "./Failure";
+import { useEditing } from "./kept";
 
 export const COLORS: Record<Stage, string> = {
   lead: "gray",
@@ -18,83 +20,100 @@ export const COLORS: Record<Stage, string> = {
   lost: "red",
 };
 
-const isOpen = (deal: Deal) => deal.stage !== "won" && deal.stage !== "lost";
-const sum = (deals: Deal[]) => deals.reduce((total, deal) => total + deal.value, 0);
+// Deals in each column: at first, for each "Show more", and at most.
+const [FIRST, MORE, MOST] = [10, 50, 1000];
+// How old the totals of colleagues' changes may be, in seconds.
+const TOTALS_AGE = 5;
+
+type Move = { deal: Deal; stage: Stage };
 
 export function Pipeline() {
   const queries = useQueryClient();
-  const [editing, edit] = useState<Partial<Deal> | null>(null);
-  // Colleagues move deals too.
-  const { rows: deals, more } = usePages<Deal>("deals", "", 15_000);
-  const move = useMutation({
-    mutationFn: ({ id, stage }: { id: string; stage: Stage }) => api<Deal>("PATCH", `/deals/${id}`, { stage }),
-    // The card stays where it was dropped; it goes back only if the server refuses.
-    onMutate: async ({ id, stage }) => {
-      await queries.cancelQueries({ queryKey: ["deals"] });
-      const before = queries.getQueryData<InfiniteData<Deal[]>>(["deals", ""])!;
-      const moved = { ...before.pages.flat().find((deal) => deal.id === id)!, stage, moved_at: new Date().toISOString() };
-      const pages = before.pages.map((page) => page.map((deal) => (deal.id === id ? moved : deal)));
-      queries.setQueryData(["deals", ""], { ...before, pages });
-      return before;
-    },
-    onError: (_error, _move, before) => queries.setQueryData(["deals", ""], before),
-    onSettled: () => queries.invalidateQueries(),
+  const [editing, edit] = useEditing<Deal>("deal");
+  const [shown, setShown] = useState(FIRST);
+  const query = useQuery({
+    queryKey: ["board", shown],
+    queryFn: () => api<Board>("GET", `/board?shown=${shown}&max_age=${Math.min(TOTALS_AGE, sinceLastWrite())}`),
+    placeholderData: keepPreviousData,
+    // Colleagues move deals too.
+    refetchInterval: 15_000,
   });
+  const move = useMutation({
+    mutationKey: ["move"],
+    mutationFn: ({ deal, stage }: Move) => api<Deal>("PATCH", `/deals/${deal.id}`, { stage, was: { stage: deal.stage } }),
+    onError: ({ message }, { deal }) => notifications.show({ color: "red", autoClose: false, title: `Not saved: the move of ${deal.title}`, message }),
+    // The card stays where it was dropped until the board has it there.
+    onSuccess: () => queries.invalidateQueries(),
+    onSettled: (_deal, error) => void (error && queries.invalidateQueries()),
+  });
+  const moves = useMutationState({ filters: { mutationKey: ["move"], status: "pending" }, select: ({ state }) => state.variables as Move });
+
+  if (!query.data) return <QueryState query={query} />;
+  const { totals } = query.data;
+  const saving = new Set(moves.map(({ deal }) => deal.id));
+  const deals = [...moves.map(({ deal, stage }) => ({ ...deal, stage })), ...query.data.deals.filter(({ id }) => !saving.has(id))];
 
   function drop({ draggableId, source, destination }: DropResult) {
-    if (destination && destination.droppableId !== source.droppableId)
-      move.mutate({ id: draggableId, stage: destination.droppableId as Stage });
+    const deal = deals.find(({ id }) => id === draggableId);
+    if (deal && destination && destination.droppableId !== source.droppableId) move.mutate({ deal, stage: destination.droppableId as Stage });
   }
 
-  if (!deals) return <Loader />;
-  deals.sort((one, other) => Date.parse(other.moved_at) - Date.parse(one.moved_at));
-  const open = deals.filter(isOpen);
+  const open = totals.filter(({ stage }) => stage !== "won" && stage !== "lost");
+  const sum = (part: "count" | "value") => open.reduce((all, total) => all + total[part], 0);
   return (
     <>
       <Group justify="space-between" mb="md">
         <div>
           <Title order={2}>Pipeline</Title>
           <Text c="dimmed">
-            {euros(sum(open))} in {open.length} open deals{more && ", of those that moved last"}
+            {euros(sum("value"))} in {sum("count").toLocaleString("en")} open {sum("count") === 1 ? "deal" : "deals"}
           </Text>
         </div>
         <Button leftSection={<IconPlus size={18} />} onClick={() => edit({})}>
           Add deal
         </Button>
       </Group>
+      <QueryState query={query} />
       <DragDropContext onDragEnd={drop}>
         <div className="board">
           {STAGES.map((stage) => (
-            <Column key={stage} stage={stage} deals={deals.filter((deal) => deal.stage === stage)} isPart={!!more} onOpen={edit} />
+            <Column
+              key={stage}
+              total={totals.find((total) => total.stage === stage) ?? { stage, count: 0, value: 0 }}
+              deals={deals.filter((deal) => deal.stage === stage)}
+              shown={shown}
+              saving={saving}
+              onOpen={edit}
+              onMore={() => setShown(Math.min(shown + MORE, MOST))}
+            />
           ))}
         </div>
       </DragDropContext>
-      {more}
-      {editing && <DealForm deal={editing} onClose={() => edit(null)} />}
+      {editing && <DealForm deal={editing} onClose={() => edit()} />}
     </>
   );
 }
 
-type ColumnProps = { stage: Stage; deals: Deal[]; isPart: boolean; onOpen: (deal: Deal) => void };
+type ColumnProps = { total: Total; deals: Deal[]; shown: number; saving: Set<string>; onOpen: (deal: Deal) => void; onMore: () => void };
 
-function Column({ stage, deals, isPart, onOpen }: ColumnProps) {
-  // Pages that are not loaded may have more deals.
-  const plus = isPart ? "+" : "";
+function Column({ total, deals, shown, saving, onOpen, onMore }: ColumnProps) {
+  const { stage, count, value } = total;
   return (
     <section className="column" aria-label={stage}>
       <Stack gap={4} mb="xs">
         <Badge variant="light" color={COLORS[stage]}>
-          {stage} · {deals.length + plus}
+          {stage} · {count}
         </Badge>
         <Text size="xs" c="dimmed" pl="sm">
-          {euros(sum(deals)) + plus}
+          {euros(value)}
+          {(stage === "won" || stage === "lost") && " in 30 days"}
         </Text>
       </Stack>
       <Droppable droppableId={stage}>
         {(zone, { isDraggingOver }) => (
           <Stack ref={zone.innerRef} {...zone.droppableProps} gap={0} className="cards" data-over={isDraggingOver || undefined}>
             {deals.map((deal, index) => (
-              <Draggable key={deal.id} draggableId={deal.id} index={index}>
+              <Draggable key={deal.id} draggableId={deal.id} index={index} isDragDisabled={saving.has(deal.id)}>
                 {(card, { isDragging }) => (
                   <Paper
                     ref={card.innerRef}
@@ -105,6 +124,12 @@ function Column({ stage, deals, isPart, onOpen }: ColumnProps) {
                     p="sm"
                     mb="xs"
                     onClick={() => onOpen(deal)}
+                    onKeyDown={(event) => {
+                      if (event.key !== "Enter" || event.target !== event.currentTarget) return;
+                      // Otherwise, the key would also submit the form that opens.
+                      event.preventDefault();
+                      onOpen(deal);
+                    }}
                     aria-label={`${deal.title}, ${deal.account_name}`}
                   >
                     <Text size="sm" fw={600}>
@@ -119,12 +144,12 @@ function Column({ stage, deals, isPart, onOpen }: ColumnProps) {
                     >
                       {deal.account_name}
                     </Anchor>
-                    <Group justify="space-between" mt={6}>
+                    <Group justify="space-between" gap="0 4px" mt={6}>
                       <Text size="sm" fw={500}>
                         {euros(deal.value)}
                       </Text>
                       <Text size="xs" c="dimmed">
-                        {date(deal.moved_at)}
+                        {saving.has(deal.id) ? "Saving…" : date(deal.moved_at)}
                       </Text>
                     </Group>
                   </Paper>
@@ -132,6 +157,11 @@ function Column({ stage, deals, isPart, onOpen }: ColumnProps) {
               </Draggable>
             ))}
             {zone.placeholder}
+            {count > shown && (
+              <Button size="xs" variant="default" px={4} disabled={shown === MOST} onClick={onMore}>
+                {shown === MOST ? "Search for the rest" : `Show more (${count - shown})`}
+              </Button>
+            )}
           </Stack>
         )}
       </Droppable>

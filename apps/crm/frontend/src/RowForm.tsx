@@ -1,72 +1,110 @@
-import { Button, Group, Modal, Select, Stack } from "@mantine/core";
-import { useMutation, useQueryClient } from "@tanstack/react-query";
+import { Alert, Button, Group, Modal, Select, Stack, Text } from "@mantine/core";
 import { type FormEvent, type ReactNode, useState } from "react";
 
-import { type Account, api } from "./api";
+import type { Account } from "./api";
+import { useKept } from "./kept";
 import { usePages } from "./pages";
+import { refusal } from "./row";
 
-// Saves a form: adds a row, or changes the one with `id`. Also deletes it.
-export function useRow<Row>(path: string, id: string | undefined, onDone: (row?: Row) => void) {
-  const queries = useQueryClient();
-  const done = (row?: Row) => {
-    queries.invalidateQueries();
-    onDone(row);
-  };
-  const save = useMutation({
-    mutationFn: (values: unknown) => (id ? api<Row>("PUT", `${path}/${id}`, values) : api<Row>("POST", path, values)),
-    onSuccess: done,
-  });
-  const remove = useMutation({ mutationFn: () => api<void>("DELETE", `${path}/${id}`), onSuccess: () => done() });
-  return { save, remove };
-}
-
+type Action = { mutate: () => void; reset: () => void; isPending: boolean; error: Error | null };
 type Props = {
+  row: { id: string | undefined; save: Action; remove: Action; close: () => void; isDirty: boolean };
   title: string;
-  onClose: () => void;
-  onSubmit: (event: FormEvent<HTMLFormElement>) => void;
-  saving: boolean;
-  onDelete?: (() => void) | undefined;
+  // Asked before the row is deleted.
+  question: string;
   children: ReactNode;
 };
 
-export function RowForm({ title, onClose, onSubmit, saving, onDelete, children }: Props) {
+export function RowForm({ row, title, question, children }: Props) {
+  const { save, remove } = row;
+  const [asking, ask] = useState<"Delete" | "Discard" | null>(null);
+  const isBusy = save.isPending || remove.isPending;
+
+  function submit(event: FormEvent) {
+    event.preventDefault();
+    remove.reset();
+    save.mutate();
+  }
+
+  function leave() {
+    if (isBusy) return;
+    if (row.isDirty) ask("Discard");
+    else row.close();
+  }
+
   return (
-    <Modal opened onClose={onClose} title={title}>
-      <form onSubmit={onSubmit}>
+    <Modal opened onClose={leave} title={title} closeButtonProps={{ "aria-label": "Close" }}>
+      <form onSubmit={submit}>
         <Stack>
-          {children}
-          <Group justify="space-between" mt="xs">
-            {onDelete ? (
-              <Button variant="subtle" color="red" onClick={onDelete}>
-                Delete
+          {/* What is typed during a save would be lost when the form closes. */}
+          <Stack inert={isBusy}>{children}</Stack>
+          {save.error && <Alert color="red" title="Not saved" children={save.error.message} />}
+          {remove.error && <Alert color="red" title="Not deleted" children={remove.error.message} />}
+          {asking ? (
+            <Group key="question" justify="flex-end" mt="xs">
+              <Text size="sm" fw={600} w="100%" role="alert">
+                {asking === "Delete" ? question : "Your changes are not saved."}
+              </Text>
+              <Button variant="default" autoFocus onClick={() => ask(null)}>
+                {asking === "Delete" ? "Keep" : "Keep editing"}
               </Button>
-            ) : (
-              <span />
-            )}
-            <Button type="submit" loading={saving}>
-              Save
-            </Button>
-          </Group>
+              <Button color="red" loading={remove.isPending} onClick={() => (asking === "Delete" ? remove.mutate() : row.close())}>
+                {asking}
+              </Button>
+            </Group>
+          ) : (
+            <Group key="actions" justify={row.id ? "space-between" : "flex-end"} mt="xs">
+              {row.id && (
+                <Button variant="subtle" color="red" onClick={() => ask("Delete")}>
+                  Delete
+                </Button>
+              )}
+              <Button type="submit" loading={save.isPending}>
+                Save
+              </Button>
+            </Group>
+          )}
         </Stack>
       </form>
     </Modal>
   );
 }
 
-export function AccountSelect(props: { value?: string; onChange: (id: string | null) => void; error?: ReactNode }) {
+type SelectProps = { value: string; onChange: (id: string | null) => void; error: ReactNode; first: Partial<Account> };
+
+// `first` is the account that the row had when its form was opened.
+export function AccountSelect({ first, value, onChange, error }: SelectProps) {
   const [typed, setTyped] = useState("");
-  const { rows: accounts } = usePages<Account>("accounts", typed.slice(0, 100));
+  const [chosen, choose] = useKept<Partial<Account>>("chosen account");
+  const current = [first, chosen].find((account) => account?.id === value);
+  const { query, rows = [] } = usePages<Account>("accounts", typed === current?.name ? "" : typed.slice(0, 100));
+  // The chosen account need not be on the page that was loaded.
+  const accounts = current && !rows.some(({ id }) => id === value) ? [current, ...rows] : rows;
   return (
     <Select
       label="Account"
       withAsterisk
       searchable
+      allowDeselect={false}
       onSearchChange={setTyped}
-      nothingFoundMessage="No such account"
-      data={accounts?.map((account) => ({ value: account.id, label: account.name })) ?? []}
-      {...props}
+      // The api has filtered them, and ignores accents.
+      filter={({ options }) => options}
+      nothingFoundMessage={query.error?.message ?? "No such account"}
+      description={query.hasNextPage && "Type a name to find others"}
+      data={accounts.map(({ id = "", name = "" }) => ({ value: id, label: name }))}
+      value={value || null}
+      onChange={(id, option) => {
+        choose(() => ({ id: id ?? "", name: option?.label ?? "" }));
+        onChange(id);
+      }}
+      error={error}
     />
   );
 }
 
-export const needsAccount = { account_id: (id: string) => (id ? null : "Choose an account") };
+export function needsAccount<Values extends { account_id: string }>(values: Values) {
+  if (!values.account_id) throw refusal("account_id", "Choose an account.");
+  return values;
+}
+
+export const showAccount = (name: string, row: { account_name: string }) => (name === "account_id" ? row.account_name : undefined);

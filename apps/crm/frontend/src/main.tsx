@@ -4,31 +4,43 @@ import "@mantine/notifications/styles.css";
 import "./style.css";
 
 import { createTheme, MantineProvider } from "@mantine/core";
-import { Notifications, notifications } from "@mantine/notifications";
+import { Notifications } from "@mantine/notifications";
 import { MutationCache, QueryCache, QueryClient, QueryClientProvider } from "@tanstack/react-query";
 import { createRoot } from "react-dom/client";
 import { BrowserRouter } from "react-router";
 
 import { ApiError } from "./api";
 import { App } from "./App";
+import { hasDrafts } from "./kept";
 
 const theme = createTheme({
   primaryColor: "indigo",
+  // Text in this shade, and white text on it, have enough contrast.
+  primaryShade: 8,
   fontFamily: "'Inter Variable', sans-serif",
   headings: { fontWeight: "650" },
   defaultRadius: "md",
 });
 
-function report(error: Error) {
-  // The session ended: App shows the sign-in page again.
+// Each query and mutation shows its own errors. If the session has ended, App shows the sign-in page.
+function noteSignOut(error: Error) {
   if (error instanceof ApiError && error.status === 401) queries.setQueryData(["me"], null);
-  else notifications.show({ color: "red", title: "That did not work", message: error.message });
 }
 
+const isPassing = (error: Error) => error instanceof ApiError && (error.status === 0 || error.status >= 500);
+
 const queries = new QueryClient({
-  queryCache: new QueryCache({ onError: report }),
-  mutationCache: new MutationCache({ onError: report }),
-  defaultOptions: { queries: { retry: 1, staleTime: 5_000 } },
+  queryCache: new QueryCache({ onError: noteSignOut }),
+  mutationCache: new MutationCache({ onError: noteSignOut }),
+  // Offline, requests fail at once. Otherwise, they would wait unseen, and be lost with the tab.
+  defaultOptions: {
+    queries: { networkMode: "always", refetchOnReconnect: true, retry: (count, error) => count < 1 && isPassing(error), staleTime: 5_000 },
+    mutations: { networkMode: "always" },
+  },
+});
+
+addEventListener("beforeunload", (event) => {
+  if (hasDrafts() || queries.isMutating() > 0) event.preventDefault();
 });
 
 createRoot(document.getElementById("root")!).render(

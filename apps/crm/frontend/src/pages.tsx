@@ -8,7 +8,7 @@ import { api } from "./api";
 const PAGE = 50;
 
 // Loads the first page of a list, and further ones on request.
-export function usePages<Row extends { id: string }>(list: string, filter = "", refetchInterval: number | false = false) {
+export function usePages<Row extends { id: string }>(list: string, filter = "") {
   const [wanted] = useDebouncedValue(filter.trim(), 200);
   const query = useInfiniteQuery({
     queryKey: [list, wanted],
@@ -16,7 +16,6 @@ export function usePages<Row extends { id: string }>(list: string, filter = "", 
     initialPageParam: 0,
     getNextPageParam: (last, _all, offset) => (last.length < PAGE ? null : offset + PAGE),
     placeholderData: keepPreviousData,
-    refetchInterval,
   });
   // A row that was added between two requests pushes another one onto both pages.
   const rows = query.data && [...new Map(query.data.pages.flat().map((row) => [row.id, row])).values()];
@@ -27,5 +26,5 @@ export function usePages<Row extends { id: string }>(list: string, filter = "", 
       </Button>
     </Center>
   );
-  return { rows, more };
+  return { query, rows, more };
 }

@@ -13,12 +13,12 @@ use ennead_tests::command_output;
 const VALUE: &str = "Lindqvist";
 /// Long titles make a search without the index take half a second, with few rows.
 const FILL: &str =
-    "CREATE INDEX IF NOT EXISTS ix_deals_title ON deals USING gin (title gin_trgm_ops);
+    "CREATE INDEX IF NOT EXISTS ix_deals_search ON deals USING gin (plain(title) gin_trgm_ops);
     INSERT INTO deals (id, account_id, title, value)
     SELECT gen_random_uuid(), (SELECT id FROM accounts LIMIT 1), repeat('Support contract ', 60), 0
     FROM generate_series(1, 40000); ANALYZE deals";
 const EMPTY: &str = "DELETE FROM deals WHERE length(title) > 1000;
-    CREATE INDEX ix_deals_title ON deals USING gin (title gin_trgm_ops)";
+    CREATE INDEX ix_deals_search ON deals USING gin (plain(title) gin_trgm_ops)";
 /// Between two searches.
 const PAUSE: Duration = Duration::from_millis(200);
 /// Of two sessions that run this, one waits for the other.
@@ -57,7 +57,7 @@ fn drop_an_index(lab: &TestLab) {
     sql(lab, "crm", FILL);
     let mut alert = Value::Null;
     while_a_user_searches(lab, || {
-        sql(lab, "crm", "DROP INDEX ix_deals_title");
+        sql(lab, "crm", "DROP INDEX ix_deals_search");
         wait_until("SlowQuery fires", || {
             let out = lab.run("alerts --json").out;
             let alerts: Vec<Value> = serde_json::from_str(&out).unwrap_or_default();
@@ -72,7 +72,7 @@ fn drop_an_index(lab: &TestLab) {
     let hint = alert["runbook"].as_str().unwrap().split('`').nth(1).unwrap();
     let words: Vec<&str> = hint.strip_prefix("ennead ").unwrap().split(' ').collect();
     let shown = lab.place.ennead(&words).succeeds().out;
-    assert!(shown.contains("WHERE title ILIKE $") && !shown.contains(VALUE), "{shown}");
+    assert!(shown.contains("WHERE plain(title) ILIKE plain($") && !shown.contains(VALUE), "{shown}");
 
     let all = lab.run("database queries --json").succeeds().json();
     assert_eq!(all["queries"][0]["id"].as_str(), words.last().copied(), "{all}");
