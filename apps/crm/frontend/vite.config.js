@@ -8,6 +8,10 @@ export default defineConfig({
   plugins: [react()],
   server: { proxy },
   preview: { proxy },
-  // React and Mantine are in one file; browsers keep it.
-  build: { chunkSizeWarningLimit: 1000 },
+  build: {
+    // React and Mantine are in one file; browsers keep it.
+    chunkSizeWarningLimit: 1000,
+    // These know `light-dark()`. Its translation for older browsers does not see Mantine's colour scheme.
+    cssTarget: ["chrome123", "firefox120", "safari17.5"],
+  },
 });

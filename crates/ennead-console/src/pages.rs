@@ -2,6 +2,7 @@
 
 use askama::Template;
 use ennead_host::clock::now;
+use jiff::{SignedDuration, Timestamp};
 
 use crate::audit_report::Section;
 use crate::board::{Board, BoardPage};
@@ -9,6 +10,9 @@ use crate::chart;
 use crate::view::{
     Apps, Data, Line, Model, Platform, Repository, Reserve, Server, Site, Tone, Trial,
 };
+
+/// Longer than any observer pauses.
+const FRESH_MAX: SignedDuration = SignedDuration::from_secs(150);
 
 /// A page of the console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,13 +50,17 @@ impl Page {
 
     /// Returns the part of the page that is updated live. Its links are relative.
     pub(crate) fn content(self, model: &Model) -> Result<String, askama::Error> {
-        match self {
-            Self::Platform => platform(&model.platform),
-            Self::Trial => trial(&model.platform, &model.trial),
-            Self::Apps => AppsPage { it: &model.apps }.render(),
-            Self::Data => DataPage { it: &model.data, sections: &model.data.queries }.render(),
-            Self::Availability => AvailabilityPage { sections: &model.availability }.render(),
-        }
+        let (data, observed) = (&model.data, model.observed);
+        let (content, observed) = match self {
+            Self::Platform => (platform(&model.platform), model.platform.looked),
+            Self::Trial => return trial(&model.platform, &model.trial),
+            Self::Apps => (AppsPage { it: &model.apps }.render(), observed.apps),
+            Self::Data => (DataPage { it: data, sections: &data.queries }.render(), observed.data),
+            Self::Availability => {
+                (AvailabilityPage { sections: &model.availability }.render(), observed.availability)
+            }
+        };
+        Ok(content? + &Age { observed, is_stale: is_stale(observed) }.render()?)
     }
 
     pub(crate) fn whole(self, root: &str, model: &Model) -> Result<String, askama::Error> {
@@ -106,6 +114,17 @@ impl Layout<'_> {
             Page::ALL.map(|page| (page.path(), page.name()));
         [platform, apps, data, availability, ("/dashboards", "Dashboards"), trial]
     }
+}
+
+#[derive(Template)]
+#[template(path = "age.html")]
+struct Age {
+    observed: Option<Timestamp>,
+    is_stale: bool,
+}
+
+fn is_stale(observed: Option<Timestamp>) -> bool {
+    observed.is_some_and(|time| now().duration_since(time) > FRESH_MAX)
 }
 
 #[derive(Template)]
@@ -171,6 +190,12 @@ fn headline(it: &Platform) -> (Tone, String) {
         );
     }
 
+    if it.error.is_some() || is_stale(it.looked) {
+        return (Tone::Unknown, format!("The state of {} is not known", it.name));
+    }
+    if it.unread_alerts.is_some() {
+        return (Tone::Unknown, "Everything runs; the alerts are not known".to_owned());
+    }
     if has_alerts {
         return (Tone::Warn, "Everything runs; alerts are open".to_owned());
     }
@@ -247,5 +272,25 @@ impl DataPage<'_> {
         let label =
             format!("{} backups since {}, {} gaps", it.backups.len(), it.from(), it.gaps.len());
         chart::backups(&it.backups, it.until, &it.gaps, now().as_second(), &label)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_old_or_unread_is_not_healthy() {
+        let is_healthy = |change: fn(&mut Platform)| {
+            let mut model = Model::default();
+            model.platform.looked = Some(now());
+            change(&mut model.platform);
+            Page::Platform.content(&model).unwrap().contains("Everything is healthy")
+        };
+
+        assert!(is_healthy(|_| {}));
+        assert!(!is_healthy(|it| it.looked = Some(Timestamp::UNIX_EPOCH)));
+        assert!(!is_healthy(|it| it.error = Some("the cloud does not answer".to_owned())));
+        assert!(!is_healthy(|it| it.unread_alerts = Some("no answer".to_owned())));
     }
 }

@@ -45,6 +45,16 @@ pub struct Model {
     pub data: Data,
     /// The "Availability" page.
     pub availability: Vec<Section>,
+    /// When the last observation for each of those three pages began.
+    pub observed: Observed,
+}
+
+/// Each time is `None` before the page's first observation has ended.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Observed {
+    pub apps: Option<Timestamp>,
+    pub data: Option<Timestamp>,
+    pub availability: Option<Timestamp>,
 }
 
 /// What is stored, and how safe it is.
@@ -165,7 +175,7 @@ pub struct Platform {
     pub sites: Vec<Site>,
     /// What is wrong, and how to fix it.
     pub error: Option<String>,
-    /// When it was last checked; `None` before the first check.
+    /// When the oldest of the servers' states was asked for; `None` before the first check.
     pub looked: Option<Timestamp>,
     /// The CPU and memory usage of each server.
     pub load: BTreeMap<String, Load>,
@@ -173,6 +183,8 @@ pub struct Platform {
     pub lines: Vec<Line>,
     /// Firing alerts; `None` if no Alertmanager answered.
     pub alerts: Option<Vec<Alert>>,
+    /// Why `alerts` is `None`, if the platform has monitoring.
+    pub unread_alerts: Option<String>,
     /// What is silenced, and until when. `alerts` lacks those.
     pub silences: Vec<String>,
     /// Whether the platform survives if one more server fails.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ennead_components::backup::restore::restore_test::Outcome;
 use ennead_console::audit_report::Section;
 use ennead_console::view::{Database, Repository, Tone};
-use ennead_host::clock::{self, pause_for};
+use ennead_host::clock;
 use ennead_model::{Role, components};
 use ennead_platform::backups::{Listed, look, repositories};
 use ennead_platform::database::primary;
@@ -16,7 +16,7 @@ use ennead_platform::status::Status;
 use ennead_terminal::units::{ago, minute, size};
 use jiff::Timestamp;
 
-use super::{Shown, change, in_words, wait_for_visitors};
+use super::{Shown, change, in_words, pause_after, wait_for_visitors};
 use crate::queries::Report;
 
 /// Pause between two updates. It is long, because listing a repository's backups keeps its node
@@ -30,6 +30,7 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
     loop {
         wait_for_visitors(shown).await;
 
+        let began = clock::now();
         let (mut error, mut listed) = (None, Vec::new());
         match repositories(session.spec()) {
             Ok(all) => listed = look(session, &all).await.iter().map(repository).collect(),
@@ -41,8 +42,9 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
             let data = &mut model.data;
             (data.error, data.repositories, data.cache) = (error, listed, cache);
             data.queries = queries.unwrap_or_default();
+            model.observed.data = Some(began);
         });
-        pause_for(PAUSE).await;
+        pause_after(began, PAUSE).await;
     }
 }
 
@@ -60,6 +62,14 @@ fn repository(listed: &Listed<'_>) -> Repository {
 
     let now = clock::now();
     let mut notes = Vec::new();
+    let tone = match listed.last_proof.as_ref().map(|proof| &proof.outcome) {
+        Some(Outcome::Failed { .. }) => Tone::Bad,
+        None if tone == Tone::Good => {
+            notes.push("Never proved: no restore test has read these backups".to_owned());
+            Tone::Unknown
+        }
+        _ => tone,
+    };
     if let Some(proof) = &listed.last_proof {
         let since = ago(now.duration_since(proof.at).as_secs());
         notes.push(match &proof.outcome {

@@ -8,7 +8,8 @@ use ennead_components::components_of;
 use ennead_components::prometheus::TimeRange;
 use ennead_console::view::{Alert, Apps, Line, Load};
 use ennead_deploy::traffic::slowest;
-use ennead_host::clock::{self, pause_for};
+use ennead_host::clock;
+use ennead_model::components;
 use ennead_platform::alerts::{Alert as Firing, firing};
 use ennead_platform::metrics::{named, query, query_ranges};
 use ennead_platform::session::Session;
@@ -17,7 +18,7 @@ use ennead_spec::Spec;
 use ennead_terminal::units::{ago, minute};
 use serde_json::Value;
 
-use super::{Shown, change, sentence, wait_for_visitors};
+use super::{Shown, change, in_words, pause_after, sentence, wait_for_visitors};
 
 /// Pause between two updates. Prometheus scrapes its targets every 15 seconds.
 const PAUSE: Duration = Duration::from_secs(15);
@@ -27,17 +28,18 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
     loop {
         wait_for_visitors(shown).await;
 
+        let began = clock::now();
         let (lines, load) = (lines(session).await, load(session).await);
         let (alerts, silenced) = tokio::join!(Box::pin(firing(session)), silences::list(session));
+        let is_monitored = session.spec().fleet.running(components::PROMETHEUS).next().is_some();
+        let unread = alerts.as_ref().err().filter(|_| is_monitored);
+        let unread = unread.map(|error| format!("The alerts cannot be read. {}", in_words(error)));
         let alerts = alerts.ok().map(|alerts| grouped(session.spec(), &alerts));
         let describe = |it: &Silence| format!("{} until {}", it.what, minute(it.until));
         change(shown, |model| {
             let platform = &mut model.platform;
-            // If no Prometheus answers, keep the old data.
-            if !lines.is_empty() {
-                (platform.lines, platform.load) = (lines, load);
-            }
-            platform.alerts = alerts;
+            (platform.lines, platform.load) = (lines, load);
+            (platform.alerts, platform.unread_alerts) = (alerts, unread);
             platform.silences = silenced.iter().flatten().map(describe).collect();
         });
 
@@ -45,8 +47,9 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
         change(shown, |model| {
             let action = model.apps.action.take();
             model.apps = Apps { action, ..apps };
+            model.observed.apps = Some(began);
         });
-        pause_for(PAUSE).await;
+        pause_after(began, PAUSE).await;
     }
 }
 
@@ -60,9 +63,15 @@ fn grouped(spec: &Spec, firing: &BTreeSet<Firing>) -> Vec<Alert> {
             continue;
         }
 
+        let is_name = |name: &&String| !name.is_empty() && alert.summary.starts_with(*name);
+        let begins_with_name = [&alert.node, &alert.app].iter().any(is_name);
         alerts.push(Alert {
             name: alert.name.clone(),
-            summary: sentence(&alert.summary),
+            summary: if begins_with_name {
+                alert.summary.clone()
+            } else {
+                sentence(&alert.summary)
+            },
             more: 0,
             runbook: sentence(&alert.runbook),
             since: ago(clock::now().duration_since(alert.since).as_secs()),

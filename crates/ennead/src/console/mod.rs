@@ -25,6 +25,7 @@ use ennead_host::{Command, Host as _, LocalHost, clock, environment, files};
 use ennead_model::sha256_hex;
 use ennead_platform::Global;
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use jiff::Timestamp;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 
@@ -35,6 +36,8 @@ use crate::{availability, ui};
 
 /// Pause between two checks whether a page is open.
 const POLL_PAUSE: Duration = Duration::from_millis(200);
+/// The longest pause between two observations.
+const SLOW_PAUSE: Duration = Duration::from_secs(90);
 
 /// The data that the pages show. Each observer updates its part.
 type Shown = watch::Sender<Arc<Model>>;
@@ -104,10 +107,19 @@ async fn observe(
 async fn keep_reading_availability(session: &Session, shown: &Shown) {
     loop {
         wait_for_visitors(shown).await;
+        let began = clock::now();
         let sections = availability::sections(session, None).await;
-        change(shown, |model| model.availability = sections.into());
-        clock::pause_for(Duration::from_mins(1)).await;
+        change(shown, |model| {
+            (model.availability, model.observed.availability) = (sections.into(), Some(began));
+        });
+        pause_after(began, Duration::from_mins(1)).await;
     }
+}
+
+/// Pauses for longer after a slow observation: people open the console when things are bad.
+async fn pause_after(began: Timestamp, usual: Duration) {
+    let took = clock::now().duration_since(began).unsigned_abs();
+    clock::pause_for(usual.max((took * 4).min(SLOW_PAUSE))).await;
 }
 
 /// Waits until the spec has changed and has no errors.

@@ -17,7 +17,7 @@ use futures::StreamExt as _;
 
 use super::data::databases;
 use super::duties::duties;
-use super::{POLL_PAUSE, Shown, change, is_watched};
+use super::{POLL_PAUSE, Shown, change, is_watched, pause_after};
 use crate::error::CommandError;
 
 /// Pause between two checks.
@@ -30,23 +30,36 @@ const LONG_PAUSE: Duration = Duration::from_mins(1);
 pub(super) fn from_spec(spec: &Spec) -> Platform {
     let pending = spec.fleet.nodes.keys().map(NodeName::as_str).collect();
     let sites = sites(spec, &status_of(spec, "", &Inventory::empty()), &[], &pending);
-    Platform { name: spec.platform.clone(), sites, ..Platform::default() }
+    let monitor = spec.fleet.running(components::PROMETHEUS).next();
+    let unread_alerts = monitor.map(|_| "Reading the alerts.".to_owned());
+    Platform { name: spec.platform.clone(), sites, unread_alerts, ..Platform::default() }
 }
 
 /// Observes all servers once, and then repeatedly while a page is open. Never returns.
 pub(super) async fn keep_looking(session: &Session, shown: &Shown) {
     let mut inventory = Inventory::empty();
     loop {
-        let is_trial = shown.borrow().trial.is_running();
-        if let Err(error) = look(session, shown, &mut inventory, is_trial).await {
-            change(shown, |model| {
+        let (is_trial, began) = (shown.borrow().trial.is_running(), clock::now());
+        let looked = look(session, shown, &mut inventory, is_trial).await;
+        change(shown, |model| match looked {
+            Ok(()) => model.platform.looked = Some(began),
+            Err(error) => {
                 model.platform.error = Some(format!("This may be out of date: {}", error.message));
-            });
-        }
+            }
+        });
 
         let (left, hourly) = session.client().requests_left();
-        let is_scarce = left < hourly / 2 && !is_trial;
-        pause_for(if is_scarce { LONG_PAUSE } else { PAUSE }).await;
+        if is_trial {
+            pause_for(PAUSE).await;
+        } else {
+            pause_after(began, if left < hourly / 2 { LONG_PAUSE } else { PAUSE }).await;
+        }
+
+        // The next visitor may come much later, and must not take these states for new ones.
+        if !is_watched(shown) {
+            inventory = Inventory::empty();
+            change(shown, |model| model.platform = from_spec(session.spec()));
+        }
         while !is_watched(shown) {
             pause_for(POLL_PAUSE).await;
         }
@@ -118,7 +131,7 @@ fn show(session: &Session, shown: &Shown, inventory: &Inventory) {
         model.data.databases = databases;
         let platform = &mut model.platform;
         (platform.sites, platform.reserve, platform.error) = (sites, reserve, error);
-        platform.looked = Some(clock::now());
+        platform.looked.get_or_insert_with(clock::now);
     });
 }
 

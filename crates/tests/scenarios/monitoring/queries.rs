@@ -72,7 +72,10 @@ fn drop_an_index(lab: &TestLab) {
     let hint = alert["runbook"].as_str().unwrap().split('`').nth(1).unwrap();
     let words: Vec<&str> = hint.strip_prefix("ennead ").unwrap().split(' ').collect();
     let shown = lab.place.ennead(&words).succeeds().out;
-    assert!(shown.contains("WHERE plain(title) ILIKE plain($") && !shown.contains(VALUE), "{shown}");
+    assert!(
+        shown.contains("WHERE plain(title) ILIKE plain($") && !shown.contains(VALUE),
+        "{shown}"
+    );
 
     let all = lab.run("database queries --json").succeeds().json();
     assert_eq!(all["queries"][0]["id"].as_str(), words.last().copied(), "{all}");

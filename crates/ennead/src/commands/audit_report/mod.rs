@@ -30,6 +30,10 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
 
     let sections = async {
         let inventory = session.ask_nodes(session.observe_cloud_or_remember().await?).await;
+        if inventory.nodes.values().all(|facts| facts.known().is_none()) {
+            return Err(CommandError::failed("no server answers, so there is nothing to report")
+                .hint("see `ennead status`"));
+        }
         let mut access = access(global, &session).await?;
 
         let runs = session.audited_runs().await?;
@@ -43,7 +47,10 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
             );
         }
 
-        let recent = || runs.iter().filter(|run| run.at >= since);
+        // This machine's log may begin with an earlier platform of the same name.
+        let is_deletion = |run: &Run| verb(run) == "down" && verdict(run) == Some(Verdict::Done);
+        let own = &runs[runs.iter().rposition(is_deletion).unwrap_or(0)..];
+        let recent = || own.iter().filter(|run| run.at >= since);
         let drills = "Failures that were caused on purpose. The directory `evidence` has their measurements.";
         let updates = "Updates of the operating system, and replaced servers.";
         let deploys = "New versions of applications, and rollbacks.";
