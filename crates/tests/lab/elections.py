@@ -177,7 +177,9 @@ class Tests(unittest.TestCase):
     def test_3_a_primary_commits_alone_only_on_request_and_until_a_replica_is_back(self):
         self.begin()
         act = ["ennead", "node", "act", "postgres"]
-        self.programs["watcher"] = start(*act, "watch-replay", json.dumps({"member": FIRST, "data": DATA[FIRST], "login": ""}))
+        self.programs["watcher"] = start(
+            *act, "watch-replay", json.dumps({"member": FIRST, "data": DATA[FIRST], "login": ""})
+        )
 
         def is_strict():
             return self.key("config").get("synchronous_mode_strict")

@@ -50,7 +50,7 @@ def phone_pattern(text: str) -> str | None:
     if len(digits) < 3 or any(character.isalpha() for character in text):
         return None
     # A number's end is the same with and without its country's code.
-    return f"%{digits[-8:]}%"
+    return f"%{digits[-7:]}%"
 
 
 @router.get("", response_model=list[Found])

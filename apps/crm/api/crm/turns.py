@@ -2,7 +2,7 @@
 
 import asyncio
 import ipaddress
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 
@@ -36,7 +36,7 @@ def address_of(request: Request) -> str:
 
 
 @asynccontextmanager
-async def turn(address: str) -> AsyncIterator[None]:
+async def turn(address: str) -> AsyncGenerator[None]:
     """Waits until a password from `address` may be checked, or answers 429."""
     line = lines.setdefault(address, Line())
     if line.waiting >= WAITING_MAX:

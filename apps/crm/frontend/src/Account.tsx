@@ -1,4 +1,4 @@
-import { Anchor, Badge, Button, Grid, Group, Paper, Stack, Text, Title } from "@mantine/core";
+import { Alert, Anchor, Badge, Button, Grid, Group, Paper, Stack, Text, Title } from "@mantine/core";
 import { IconPencil, IconPlus } from "@tabler/icons-react";
 import { keepPreviousData, useQuery } from "@tanstack/react-query";
 import { useState } from "react";
@@ -12,7 +12,7 @@ import { ContactRow } from "./Contacts";
 import { DealForm } from "./DealForm";
 import { QueryState } from "./Failure";
 import { History } from "./History";
-import { useEditing } from "./kept";
+import { useDraft, useEditing } from "./kept";
 import { COLORS } from "./Pipeline";
 
 const ACTIVITIES = 100;
@@ -30,7 +30,26 @@ export function AccountView() {
     refetchInterval: ({ state }) => (state.data?.jobs.some((job) => job.state === "waiting") ? 1_000 : false),
   });
   const account = query.data;
-  if (!account) return <QueryState query={query} />;
+  const [note, updateNote] = useDraft<string>(`activity ${id}`);
+  const discardNote = () => updateNote(() => undefined);
+
+  function leave() {
+    discardNote();
+    navigate("/accounts");
+  }
+
+  if (!account)
+    return (
+      <>
+        <QueryState query={query} />
+        {query.error && note && (
+          <Alert title="Your note is not saved">
+            <Text className="typed" size="sm" dir="auto" children={note} />
+            <Button mt="xs" size="xs" variant="default" onClick={discardNote} children="Discard" />
+          </Alert>
+        )}
+      </>
+    );
   const site = account.website.replace(/^https?:\/\//i, "");
   return (
     <>
@@ -64,7 +83,7 @@ export function AccountView() {
           </Stack>
         </Grid.Col>
       </Grid>
-      {editing && <AccountForm account={account} onClose={() => edit()} onDeleted={() => navigate("/accounts")} />}
+      {editing && <AccountForm account={account} onClose={() => edit()} onDeleted={leave} />}
     </>
   );
 }

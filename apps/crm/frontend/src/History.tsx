@@ -1,4 +1,5 @@
 import { Anchor, Button, Group, Paper, SegmentedControl, Stack, Text, Textarea, Timeline, Title } from "@mantine/core";
+import { notifications } from "@mantine/notifications";
 import { IconMail, IconNote, IconPhone, IconUsers } from "@tabler/icons-react";
 import { useMutation, useQueryClient } from "@tanstack/react-query";
 import type { FormEvent } from "react";
@@ -52,6 +53,10 @@ function NewActivity({ accountId }: { accountId: string }) {
   const [kind = "note", updateKind] = useKept<ActivityKind>(`kind ${accountId}`);
   const add = useMutation({
     mutationFn: (sent: string) => api("POST", `/accounts/${accountId}/activities`, { kind, text: sent }),
+    onError: ({ message }) => {
+      const hasLeft = !location.pathname.includes(accountId);
+      if (hasLeft) notifications.show({ color: "red", autoClose: false, title: "Your note is not saved, but kept on its account's page", message });
+    },
     onSuccess: (_activity, sent) => {
       // The next note may have begun meanwhile.
       updateText((now = "") => (now.startsWith(sent) ? now.slice(sent.length).trimStart() : now) || undefined);

@@ -8,7 +8,7 @@ import { refusal } from "./row";
 
 type Action = { mutate: () => void; reset: () => void; isPending: boolean; error: Error | null };
 type Props = {
-  row: { id: string | undefined; save: Action; remove: Action; close: () => void; isDirty: boolean };
+  row: { id: string | undefined; save: Action; remove: Action; close: () => void; problem: string | undefined; isDirty: boolean };
   title: string;
   // Asked before the row is deleted.
   question: string;
@@ -38,7 +38,7 @@ export function RowForm({ row, title, question, children }: Props) {
         <Stack>
           {/* What is typed during a save would be lost when the form closes. */}
           <Stack inert={isBusy}>{children}</Stack>
-          {save.error && <Alert color="red" title="Not saved" children={save.error.message} />}
+          {row.problem && !isBusy && <Alert color="red" title="Not saved" children={row.problem} />}
           {remove.error && <Alert color="red" title="Not deleted" children={remove.error.message} />}
           {asking ? (
             <Group key="question" justify="flex-end" mt="xs">
@@ -87,6 +87,8 @@ export function AccountSelect({ first, value, onChange, error }: SelectProps) {
       searchable
       allowDeselect={false}
       onSearchChange={setTyped}
+      // Enter chooses an option. It must not save the form with the former account.
+      onKeyDown={(event) => event.key === "Enter" && event.preventDefault()}
       // The api has filtered them, and ignores accents.
       filter={({ options }) => options}
       nothingFoundMessage={query.error?.message ?? "No such account"}

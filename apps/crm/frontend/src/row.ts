@@ -7,7 +7,8 @@ import { api, ApiError } from "./api";
 import { useDraft } from "./kept";
 
 type Fields = Record<string, string | number>;
-type Draft<Stored> = { was: Stored; typed: Partial<Stored> };
+// `problem` is what the last save has found. It must outlive a reload, like the text that it is about.
+type Draft<Stored> = { was: Stored; typed: Partial<Stored>; problem?: { message: string; fields: Record<string, string> } };
 
 type Options<Stored, Row> = {
   path: string;
@@ -35,12 +36,15 @@ export function useRow<Row, Stored extends Fields>({ path, id, stored, parse, sh
     onClose(saved);
   }
 
-  // Sends only the fields that differ, each with the value that it replaces.
+  // Sends only the fields that were edited, each with the value that it replaces.
   async function change(wanted: Stored): Promise<Row> {
-    const names = Object.keys(typed).filter((name) => wanted[name] !== was[name]);
+    const names = Object.keys(typed);
     const pick = (from: Fields) => Object.fromEntries(names.map((name) => [name, from[name]]));
     try {
-      return await api<Row>("PATCH", `${path}/${id}`, { ...pick(wanted), was: pick(was) });
+      const saved = await api<Fields>("PATCH", `${path}/${id}`, { ...pick(wanted), was: pick(was) });
+      // During a deploy, the api may be older than this page, and ignore a field.
+      if (names.every((name) => String(saved[name]).trim() === String(wanted[name]).trim())) return saved as Row;
+      throw new ApiError(0, "The CRM is being updated. Try again in a minute.");
     } catch (error) {
       if (!(error instanceof ApiError && error.current)) throw error;
       const current = error.current;
@@ -60,6 +64,10 @@ export function useRow<Row, Stored extends Fields>({ path, id, stored, parse, sh
       return id ? change(wanted) : api<Row>("POST", path, wanted);
     },
     onSuccess: (saved) => close(saved),
+    onError(error) {
+      if (!(error instanceof ApiError) || error.status === 401) return;
+      updateDraft((old) => ({ was, typed, ...old, problem: { message: error.message, fields: error.fields } }));
+    },
     onSettled: () => void queries.invalidateQueries(),
   });
   const remove = useMutation({
@@ -75,13 +83,13 @@ export function useRow<Row, Stored extends Fields>({ path, id, stored, parse, sh
   function field(name: keyof Stored & string) {
     return {
       value: String(values[name]),
-      error: save.error instanceof ApiError && save.error.fields[name],
+      error: draft?.problem?.fields[name],
       onChange(input: ChangeEvent<HTMLInputElement | HTMLTextAreaElement> | string | null) {
         const text = typeof input === "string" ? input : (input?.currentTarget.value ?? "");
-        updateDraft((old) => ({ was, typed: { ...old?.typed, [name]: text } as Partial<Stored> }));
+        updateDraft((old) => ({ was, ...old, typed: { ...old?.typed, [name]: text } as Partial<Stored> }));
       },
     };
   }
 
-  return { id, values, field, save, remove, close, isDirty: draft !== undefined };
+  return { id, values, field, save, remove, close, problem: draft?.problem?.message, isDirty: draft !== undefined };
 }
