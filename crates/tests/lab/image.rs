@@ -105,7 +105,7 @@ fn no_function_of_an_owner_runs_with_more_rights() {
 #[test]
 fn heavy_queries_and_blockers_are_found_and_no_value_becomes_a_metric() {
     let exporter = "../ennead-components/src/postgres/templates/exporter.yml";
-    run_in_image("queries.py", &["src/queries.sql", exporter]);
+    run_in_image("queries.py", &["../ennead/src/queries.sql", exporter]);
 }
 
 #[test]
@@ -218,7 +218,7 @@ fn a_supabase_project_migrates_and_sends_webhooks_without_privileges() {
     let adapted = scratch.path().join("adapted");
     std::fs::create_dir(&adapted).unwrap();
     let baseline = "lab/migrations/101_dump.sql";
-    let project = Migrations::read("tests".into(), "lab".into(), Some(baseline.into())).unwrap();
+    let project = Migrations::read(".".into(), "lab".into(), Some(baseline.into())).unwrap();
     for migration in project.for_empty_database() {
         std::fs::write(adapted.join(&migration.file), migration.adapted()).unwrap();
 

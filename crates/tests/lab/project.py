@@ -120,7 +120,7 @@ class Migrations(unittest.TestCase):
         ends = []
         migration = threading.Thread(target=lambda: ends.append(migrate(51, "ALTER TABLE held ADD n int; SELECT pg_sleep(90)")[0]))
         migration.start()
-        wait_for("SELECT 1 FROM pg_stat_activity WHERE wait_event = 'PgSleep'")
+        wait_for("SELECT 1 FROM pg_locks WHERE relation = 'held'::regclass")
         sql("SET statement_timeout = '60s'; TABLE public.held", role="postgres")
         migration.join()
         self.assertEqual((ends, recorded(51)), (["Blocks"], ""))

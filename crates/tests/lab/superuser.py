@@ -53,11 +53,11 @@ class Tests(unittest.TestCase):
 
         self.assertEqual(ask({"drop": ["shop", SHARES]}), ["honest"])
 
-    def test_one_earlier_password_works_until_it_is_revoked(self):
+    def test_earlier_passwords_work_until_they_are_revoked(self):
         logins = [(f"shop_000000{number}", f"password {number}") for number in range(3)]
         for login in logins:
             deploy(*login, "Keep")
-        self.assertEqual([logs_in(*login) for login in logins], [False, True, True])
+        self.assertEqual([logs_in(*login) for login in logins], [True, True, True])
 
         digest = "SELECT rolpassword FROM pg_authid WHERE rolname = 'shop_0000002'"
         in_use = sql(digest)
@@ -95,8 +95,8 @@ class Tests(unittest.TestCase):
         owner = ask({"stand-in": dict(database="supabase", preferred=None)})
         sql("""ALTER DATABASE supabase SET password_encryption = md5; ALTER DATABASE supabase SET scram_iterations = 1;
             CREATE SCHEMA api; CREATE SCHEMA private; GRANT USAGE ON SCHEMA api, private TO anon;
-            CREATE TABLE api.open (); CREATE TABLE private.closed (); CREATE TABLE public.twin ();
-            GRANT ALL ON api.open, private.closed TO anon""", database="supabase", role=owner)
+            CREATE TABLE api.open (); CREATE TABLE private.closed (); CREATE TABLE public.twin (); CREATE TABLE public.ungranted ();
+            GRANT ALL ON api.open, private.closed, public.twin TO anon""", database="supabase", role=owner)
 
         ask(ensure)
 

@@ -1,7 +1,5 @@
 //! A power cut loses what was not synced, and nothing else.
 
-#![expect(clippy::unwrap_used, reason = "a test that cannot continue fails")]
-
 use ennead_host::{Command, Host as _, LocalHost, files};
 use ennead_lab::world::{Disks as _, VolumeSeed, VolumeUse, World as _, WorldEvent};
 

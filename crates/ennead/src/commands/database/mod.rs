@@ -95,7 +95,7 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
         DatabaseCommand::List => manage::list(&Session::open(global).await?).await?,
         DatabaseCommand::Queries(args) => queries::run(&Session::open(global).await?, args).await?,
         DatabaseCommand::Sessions(args) => {
-            sessions::run(&Session::open(global).await?, args).await?
+            sessions::run(&Session::open(global).await?, args).await?;
         }
         DatabaseCommand::Export { name } => manage::export(&open(name).await?, name).await?,
         DatabaseCommand::Tunnel { name, write } => {

@@ -57,7 +57,10 @@ const LIMITS: [(&[&str], &str); 5] = [
         ],
         "only with two other guards in its site",
     ),
-    (&["seed: StalledDisk seed-1", "seed: Loss(20) seed-1"], "Without guards"),
+    (
+        &["seed: StalledDisk seed-1", "seed: Loss(20) seed-1", "seed: Flapping seed-1"],
+        "Without guards",
+    ),
     (&["europe: Loss(20) crm-ctrl-nbg-1"], "has a second load balancer"),
 ];
 
