@@ -103,7 +103,7 @@ async def sign_in(credentials: Credentials, request: Request, response: Response
         raise HTTPException(401, "Wrong email or password.")
     response.set_cookie(
         COOKIE,
-        # The random part tells this session from those on the user's other devices.
+        # The random part keeps the cookies of a user's devices apart.
         signer.dumps(f"{session_of(user)}/{secrets.token_urlsafe(12)}"),
         max_age=SESSION_SECONDS,
         httponly=True,

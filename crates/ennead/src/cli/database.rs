@@ -82,7 +82,7 @@ pub(crate) struct SessionsArgs {
     /// The node to ask; default: the primary
     #[arg(long, value_parser = NodeName::from_str)]
     pub(crate) node: Option<NodeName>,
-    /// End this session; each node numbers its own, so it needs --node
+    /// End the session with this PID; each node numbers its own, so it needs --node
     #[arg(long, value_name = "PID", requires = "node")]
     pub(crate) end: Option<u32>,
     /// Print JSON
