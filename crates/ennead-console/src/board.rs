@@ -2,13 +2,14 @@
 
 use askama::Template;
 use jiff::Timestamp;
+use serde::Deserialize;
 
 use crate::chart;
 use crate::units::{round_up, shown};
 use crate::view::{App, Tone};
 
 /// The periods that people can choose, with their seconds.
-pub const RANGES: [(&str, i64); 6] = [
+pub const RANGES: [(&str, u32); 6] = [
     ("15m", 900),
     ("1h", 3600),
     ("6h", 21_600),
@@ -40,8 +41,29 @@ pub struct Board {
     pub marks: Vec<(f64, String)>,
     /// Scheduled runs, newest first: when each began, and its result.
     pub runs: Vec<(String, Tone, &'static str)>,
-    /// Log lines, oldest first: time, origin, text. `None` if the page has none.
-    pub lines: Option<Vec<[String; 3]>>,
+    /// `None` if the page has no log lines.
+    pub log: Option<Log>,
+}
+
+/// Which log lines somebody looks for.
+#[derive(Debug, Clone, Default, Deserialize)]
+pub struct LogSearch {
+    /// As for `ennead logs`, with spaces between them.
+    #[serde(default)]
+    pub words: String,
+    pub until: Option<Timestamp>,
+}
+
+/// One page of log lines.
+#[derive(Debug, Clone, Default)]
+pub struct Log {
+    /// The name in [`Subject::Logs`].
+    pub of: String,
+    pub search: LogSearch,
+    /// Oldest first: time, origin, text.
+    pub lines: Vec<[String; 3]>,
+    /// Where the page of older lines ends, if the period has more.
+    pub older: Option<Timestamp>,
 }
 
 /// A panel of a dashboard, as Grafana describes them.
@@ -49,6 +71,8 @@ pub struct Board {
 pub struct Panel {
     pub title: String,
     pub description: String,
+    /// Why its query has failed.
+    pub error: Option<String>,
     /// Whether it shows single figures instead of a chart.
     pub is_figure: bool,
     /// Whether it shows the names of its series instead of their values.
@@ -71,6 +95,14 @@ pub struct Series {
 }
 
 impl Panel {
+    fn why_empty(&self) -> String {
+        match &self.error {
+            Some(error) => format!("Not known: {error}"),
+            None if self.is_figure => "Nothing was measured in the last minutes".to_owned(),
+            None => "Nothing was measured in this period".to_owned(),
+        }
+    }
+
     fn text(&self, value: f64) -> String {
         shown(value, &self.unit, self.decimals)
     }
@@ -123,6 +155,11 @@ impl<'a> BoardPage<'a> {
         let (from, to) =
             times.fold((f64::MAX, 0.0_f64), |(from, to), time| (from.min(time), to.max(time)));
         Self { root, it, range, span: (from.min(to - 1.0), to) }
+    }
+
+    /// Returns the words that are searched for, so that another period keeps them.
+    fn words(&self) -> &str {
+        self.it.log.as_ref().map_or("", |log| &log.search.words)
     }
 
     fn marks(&self) -> Vec<&(f64, String)> {

@@ -18,4 +18,5 @@ pub mod view;
 
 pub use access::Access;
 pub use board::RANGES;
-pub use server::{Console, Order, OrderHandler, Question, guarded, router};
+pub use pages::Page;
+pub use server::{Console, OpenPages, Order, OrderHandler, Question, guarded, router};

@@ -16,7 +16,7 @@ const FRESH_MAX: SignedDuration = SignedDuration::from_secs(150);
 
 /// A page of the console.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Page {
+pub enum Page {
     Platform,
     Trial,
     Apps,
@@ -25,7 +25,7 @@ pub(crate) enum Page {
 }
 
 impl Page {
-    pub(crate) const ALL: [Self; 5] =
+    pub const ALL: [Self; 5] =
         [Self::Platform, Self::Trial, Self::Apps, Self::Data, Self::Availability];
 
     pub(crate) fn path(self) -> &'static str {

@@ -4,17 +4,19 @@ use std::convert::Infallible;
 use std::sync::Arc;
 
 use axum::Router;
-use axum::extract::{Path, RawQuery, Request, State};
+use axum::extract::{Path, Query, Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::sse::{Event, KeepAlive, Sse};
 use axum::response::{Html, IntoResponse, Redirect, Response};
 use axum::routing::{get, post};
+use ennead_host::files;
 use futures::Stream;
+use serde::Deserialize;
 use tokio::sync::{mpsc, oneshot, watch};
 
 use crate::access::Access;
-use crate::board::{Board, RANGES, Subject};
+use crate::board::{Board, LogSearch, RANGES, Subject};
 use crate::pages::{self, Page, message};
 use crate::view::Model;
 
@@ -40,14 +42,35 @@ pub type OrderHandler = Box<dyn Fn(Order) -> Result<(), String> + Send + Sync>;
 pub struct Question {
     pub subject: Subject,
     /// One of [`RANGES`].
-    pub range: (&'static str, i64),
+    pub range: (&'static str, u32),
+    pub search: LogSearch,
     pub answer: oneshot::Sender<Board>,
+}
+
+/// Which pages a browser shows, so that nothing is observed for the others. Each stream of updates
+/// holds a reference to its page's counter.
+#[derive(Debug, Default)]
+pub struct OpenPages([Arc<()>; Page::ALL.len()]);
+
+impl OpenPages {
+    pub fn has(&self, page: Page) -> bool {
+        Arc::strong_count(&self.0[page as usize]) > 1
+    }
+}
+
+#[derive(Deserialize)]
+struct BoardQuery {
+    #[serde(default)]
+    range: String,
+    #[serde(flatten)]
+    search: LogSearch,
 }
 
 /// Everything that the pages need.
 pub struct Console {
     /// The data to show.
     pub model: watch::Receiver<Arc<Model>>,
+    pub open: Arc<OpenPages>,
     /// Access control.
     pub access: Access,
     /// Starts the actions that people request.
@@ -68,7 +91,8 @@ pub fn router(console: Console) -> Router {
             html(page.whole(&console.access.root, &console.now()))
         };
         let live = move |State(console): Shared| async move {
-            Sse::new(changes(page, console.model.clone())).keep_alive(KeepAlive::default())
+            let counted = Arc::clone(&console.open.0[page as usize]);
+            Sse::new(changes(page, console.model.clone(), counted)).keep_alive(KeepAlive::default())
         };
         router = router
             .route(&format!("{root}{}", page.path()), get(whole))
@@ -92,6 +116,7 @@ pub fn router(console: Console) -> Router {
         .route(&format!("{root}/try"), post(order))
         .route(&format!("{root}/apps"), post(order))
         .route(&format!("{root}/try/evidence.svg"), get(evidence))
+        .route(&format!("{root}/try/reports/{{name}}"), get(report))
         .layer(from_fn_with_state(Arc::clone(&console), require_sign_in));
 
     let file = |kind: &'static str, text: &'static str| {
@@ -163,14 +188,16 @@ fn html(page: Result<String, askama::Error>) -> Response {
 fn changes(
     page: Page,
     model: watch::Receiver<Arc<Model>>,
+    counted: Arc<()>,
 ) -> impl Stream<Item = Result<Event, Infallible>> {
-    futures::stream::unfold((model, true), move |(mut model, is_first)| async move {
+    let first = (model, counted, true);
+    futures::stream::unfold(first, move |(mut model, counted, is_first)| async move {
         if !is_first {
             model.changed().await.ok()?;
         }
         let now = Arc::clone(&model.borrow_and_update());
         let content = page.content(&now).ok()?;
-        Some((Ok(Event::default().data(content.replace('\r', ""))), (model, false)))
+        Some((Ok(Event::default().data(content.replace('\r', ""))), (model, counted, false)))
     })
 }
 
@@ -226,14 +253,13 @@ async fn board(
     State(console): Shared,
     subject: Subject,
     section: &'static str,
-    RawQuery(query): RawQuery,
+    Query(BoardQuery { range, search }): Query<BoardQuery>,
 ) -> Response {
-    let wanted = query.as_deref().and_then(|it| it.strip_prefix("range="));
-    let range = RANGES.into_iter().find(|(name, _)| Some(*name) == wanted).unwrap_or(RANGES[1]);
+    let range = RANGES.into_iter().find(|(name, _)| *name == range).unwrap_or(RANGES[1]);
 
     let (answer, answered) = oneshot::channel();
     // If the receiver is gone, `answer` is dropped, which is handled below.
-    let _ = console.questions.send(Question { subject, range, answer });
+    let _ = console.questions.send(Question { subject, range, search, answer });
     match answered.await {
         Ok(board) => {
             let (root, model) = (&console.access.root, console.now());
@@ -256,4 +282,16 @@ async fn evidence(State(console): Shared) -> Response {
     // The picture contains its own styles.
     let policy = (header::CONTENT_SECURITY_POLICY, "default-src 'none'; style-src 'unsafe-inline'");
     ([kind, policy], end.picture.clone()).into_response()
+}
+
+/// Serves the report of a drill. Only a listed name leads to a file.
+async fn report(State(console): Shared, Path(name): Path<String>) -> Response {
+    let model = console.now();
+    let report = model.trial.reports.iter().find(|report| report.name == name);
+    let Some(page) = report.and_then(|it| files::read_text(it.path.as_str().into()).ok()?) else {
+        let text = "Its file has been removed from the directory `evidence`.";
+        return console.message_page(StatusCode::NOT_FOUND, "There is no such report", text);
+    };
+    let policy = "default-src 'none'; style-src 'unsafe-inline'; sandbox";
+    ([(header::CONTENT_SECURITY_POLICY, policy)], Html(page)).into_response()
 }

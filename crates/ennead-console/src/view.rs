@@ -47,6 +47,8 @@ pub struct Model {
     pub availability: Vec<Section>,
     /// When the last observation for each of those three pages began.
     pub observed: Observed,
+    /// Whether the cloud has said where the servers are.
+    pub has_addresses: bool,
 }
 
 /// Each time is `None` before the page's first observation has ended.
@@ -304,6 +306,21 @@ pub struct Trial {
     pub is_allowed: bool,
     /// The current or last run.
     pub run: Option<Run>,
+    /// The reports of earlier drills, newest first.
+    pub reports: Vec<Report>,
+}
+
+/// The report of a drill.
+#[derive(Debug, Clone)]
+pub struct Report {
+    /// The name of its directory.
+    pub name: String,
+    /// Its page.
+    pub path: String,
+    pub started: String,
+    pub drill: String,
+    pub tone: Tone,
+    pub verdict: &'static str,
 }
 
 impl Trial {

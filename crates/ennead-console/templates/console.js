@@ -3,6 +3,11 @@ const main = document.querySelector("main");
 const shown = new Map();
 const away = document.getElementById("away");
 
+// The cookie is valid only below a random path. Unlike cookies, this store belongs to one port.
+const home = document.querySelector(".home").getAttribute("href");
+if (home !== "/") localStorage.setItem("home", home);
+else if (location.pathname === "/" && !location.search && localStorage.getItem("home")) location.replace(localStorage.getItem("home"));
+
 const replace = (part) => {
   const old = document.getElementById(part.id);
   const text = part.outerHTML;
@@ -22,12 +27,14 @@ const update = (html) => [...new DOMParser().parseFromString(html, "text/html").
 
 if (document.getElementById("charts")) {
   const refresh = async () => {
+    const began = performance.now();
     const page = document.hidden ? "" : await fetch(location.href).then((it) => it.text(), () => null);
     away.hidden = page !== null;
     if (page) update(page);
-    setTimeout(refresh, 15_000);
+    // People open the console when things are bad.
+    setTimeout(refresh, Math.max(30_000, 4 * (performance.now() - began)));
   };
-  setTimeout(refresh, 15_000);
+  setTimeout(refresh, 30_000);
 }
 
 // Shows the values of a chart at the time under the pointer, and what happened then.
@@ -60,9 +67,15 @@ main.addEventListener("pointermove", ({ target, clientX }) => {
 });
 main.addEventListener("pointerleave", () => document.querySelector(".pointer")?.remove());
 
-if (main.dataset.live) {
-  const events = new EventSource(main.dataset.live);
+// A hidden page does not listen, so that nothing is observed for it.
+let events;
+const listen = () => {
+  events?.close();
+  if (!main.dataset.live || document.hidden) return;
+  events = new EventSource(main.dataset.live);
   events.onopen = () => { away.hidden = true; };
   events.onerror = () => { away.hidden = false; };
   events.onmessage = ({ data }) => update(data);
-}
+};
+document.addEventListener("visibilitychange", listen);
+listen();

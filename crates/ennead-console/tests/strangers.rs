@@ -34,6 +34,7 @@ async fn serve(pages: fn(Console) -> Router) -> Served {
 
     let console = Console {
         model,
+        open: Arc::default(),
         access,
         obey: Box::new(obey),
         questions: tokio::sync::mpsc::unbounded_channel().0,

@@ -12,7 +12,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::objects::prelude::*;
-use super::objects::{Kind, Objects, RunState};
+use super::objects::{Kind, Objects, Pod, RunState};
 use super::traffic::{Traffic, traffic};
 
 /// The objects that [`listed`] reads.
@@ -30,6 +30,8 @@ pub struct Listed {
     pub replicas: u64,
     /// Old replicas that get no new requests, but still finish their work.
     pub finishing: usize,
+    /// How often its replicas were restarted; null if never.
+    pub restarts: Option<Restarts>,
     /// Its cron schedule; null if it always runs.
     pub schedule: Option<String>,
     /// When a scheduled run last succeeded.
@@ -40,6 +42,32 @@ pub struct Listed {
     pub nodes: BTreeSet<String>,
     /// Its requests; null without a route.
     pub traffic: Option<Traffic>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Restarts {
+    pub count: u32,
+    /// Kubernetes' reason for the last one, such as `OOMKilled`.
+    pub reason: String,
+}
+
+impl Restarts {
+    fn of<'a>(pods: impl Iterator<Item = &'a Pod>) -> Option<Self> {
+        let containers: Vec<_> = pods.flat_map(Pod::statuses).collect();
+        let ends = containers.iter().filter_map(|it| it.last_state.as_ref()?.terminated.as_ref());
+        let last = ends.max_by_key(|end| end.finished_at.as_ref().map(timestamp));
+        let reason = last.and_then(|end| end.reason.clone()).unwrap_or_default();
+        let count = containers.iter().map(|it| it.restart_count.unsigned_abs()).sum();
+        (count > 0).then_some(Self { count, reason })
+    }
+}
+
+impl fmt::Display for Restarts {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plural = if self.count == 1 { "" } else { "s" };
+        let cause = if self.reason == "OOMKilled" { " (out of memory)" } else { "" };
+        write!(formatter, "{} restart{plural}{cause}", self.count)
+    }
 }
 
 /// A run of a scheduled application.
@@ -86,6 +114,7 @@ pub fn listed(app: &App, objects: &Objects, traffic: Option<&Traffic>) -> Listed
         ready: deployment.map_or(0, |it| it.ready().into()),
         replicas: deployment.map_or(0, |it| it.wanted().into()),
         finishing: pods.clone().filter(|pod| pod.seconds_to_finish().is_some()).count(),
+        restarts: Restarts::of(pods.clone()),
         schedule: app.schedule.clone(),
         last_success: last_success.map(|time| for_people(timestamp(time))),
         last_run: last_run(name, objects),

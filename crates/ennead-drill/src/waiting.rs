@@ -11,7 +11,7 @@ use ennead_components::kubernetes;
 use ennead_host::clock::{DeadlineError, wait_closely};
 use ennead_model::inventory::Scope;
 use ennead_model::{ComponentName, Inventory, Known, Node, NodeName, Observation, components};
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, watch};
 
 use crate::platform::Platform;
 use crate::steady::{GUARD, POSTGRES, held_back};
@@ -33,8 +33,13 @@ pub async fn observe_until<T>(
 ) -> Result<T, DeadlineError> {
     let names: Vec<NodeName> = nodes.iter().map(|node| node.name.clone()).collect();
     let last: Mutex<Option<Inventory>> = Mutex::default();
+    // On a busy platform, the deadline can come before the first round of questions has ended.
+    let reason = watch::Sender::new("the servers have not answered in that time".to_owned());
     let judge = |state: &Inventory| {
-        judge(state).inspect_err(|why| tracing::debug!(%why, "the nodes are not ready"))
+        judge(state).inspect_err(|why| {
+            tracing::debug!(%why, "the nodes are not ready");
+            reason.send_replace(why.clone());
+        })
     };
 
     let test = || async {
@@ -44,7 +49,9 @@ pub async fn observe_until<T>(
             judge(state)?;
         }
 
-        let state = last.insert(platform.observe(&names).await.map_err(|error| error.to_string())?);
+        let observed = platform.observe(&names).await.map_err(|error| error.to_string());
+        let state =
+            last.insert(observed.inspect_err(|why| drop(reason.send_replace(why.clone())))?);
         if let Ok(accepted) = judge(state) {
             return Ok(accepted);
         }
@@ -55,7 +62,8 @@ pub async fn observe_until<T>(
         judge(state)
     };
 
-    wait_closely(deadline, pause, test).await
+    let waited = wait_closely(deadline, pause, test).await;
+    waited.map_err(|late| DeadlineError { last_seen: reason.borrow().clone(), ..late })
 }
 
 /// Asks again about silent nodes and late checks, and with `also_failed` about failed checks. Stops

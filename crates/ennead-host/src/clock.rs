@@ -165,7 +165,7 @@ where
     Fut: Future<Output = Result<T, String>>,
 {
     let watch = Stopwatch::start();
-    let mut last_seen = "nothing yet".to_owned();
+    let mut last_seen = "the first check has not ended".to_owned();
 
     let held = timeout(deadline, async {
         let mut wait = pause;

@@ -5,7 +5,7 @@ use std::cmp::Reverse;
 use ennead_components::haproxy::probed_routes;
 use ennead_console::audit_report::Section;
 use ennead_host::{Command, clock};
-use ennead_model::availability::{DELAY_S, DIRECTORY, History, Record};
+use ennead_model::availability::{DELAY_S, DIRECTORY, History, Outage, Record, Uncounted};
 use ennead_model::{NodeName, components};
 use ennead_platform::session::Session;
 use futures::future::join_all;
@@ -22,12 +22,16 @@ const TOTALS: &str = "Every load balancer asks each application through each pub
     of real visitors failed for a minute. What is left is for the whole period, in UTC.";
 const OUTAGES: &str = "The newest first. If one of two addresses in DNS answered, half of an \
     outage's length counts as down.";
+const OTHER_FAILURES: &str = "Visitors got errors or gave up, while the probes got answers. \
+    `ennead logs status:>=499` finds the requests.";
+const OTHER_FAILURES_MAX: usize = 20;
 
 /// A period's name, its start, and its whole length in days.
 type Period = (&'static str, i64, i64);
 
-/// Returns the totals and the outages: of this month, this year, and the last `days` if given.
-pub(crate) async fn sections(session: &Session, days: Option<i64>) -> [Section; 2] {
+/// Returns the totals, the outages and the other failures: of this month, this year, and the last
+/// `days` if given.
+pub(crate) async fn sections(session: &Session, days: Option<i64>) -> [Section; 3] {
     let header = &["What", "Period", "Availability", "Down", "Left of 99.99 %"];
     let mut totals = Section::new("Availability", TOTALS, header);
     let (record, now) = collect(session, &mut totals.gaps).await;
@@ -36,7 +40,7 @@ pub(crate) async fn sections(session: &Session, days: Option<i64>) -> [Section; 
     periods.extend(days.map(|days| ("this report", now - days * DAY_S, days)));
     let earliest = periods.iter().map(|(_, from, _)| *from).min().unwrap_or(now);
 
-    let mut all = Vec::new();
+    let (mut all, mut uncounted) = (Vec::new(), Vec::new());
     for route in probed_routes(&session.spec().fleet).iter().map(Some).chain([None]) {
         let name = route.map_or("Database, writes".to_owned(), |it| format!("Application {it}"));
         let since = |from| match route {
@@ -54,20 +58,50 @@ pub(crate) async fn sections(session: &Session, days: Option<i64>) -> [Section; 
         for period in &periods {
             totals.rows.extend(since(period.1).map(|history| row(&name, *period, &history, now)));
         }
+        let failures = route.map_or_default(|it| record.uncounted(it, earliest, &whole.outages));
+        uncounted.extend(failures.into_iter().map(|failure| (failure, name.clone())));
         all.extend(whole.outages.into_iter().map(|outage| (name.clone(), outage)));
     }
 
-    let mut outages = Section::new("Outages", OUTAGES, &["What", "Start", "Length", "Down"]);
-    if !totals.rows.is_empty() {
-        outages.if_empty = "There was none in the recorded time.";
+    let (mut outages, mut others) = (outages(all, now), other_failures(uncounted));
+    for section in [&mut outages, &mut others] {
+        section.if_empty = match totals.rows.as_slice() {
+            [] => "This is not known, for the reasons above.",
+            _ => "There was none in the recorded time.",
+        };
     }
+    [totals, outages, others]
+}
+
+fn outages(mut all: Vec<(String, Outage)>, now: i64) -> Section {
+    let mut section = Section::new("Outages", OUTAGES, &["What", "Start", "Length", "Down"]);
     all.sort_by_key(|(_, outage)| Reverse(outage.from));
     for (name, outage) in all {
+        let length_ms = (outage.until - outage.from) * 1000;
         let open = if outage.until == now { " so far" } else { "" };
-        let lasted = length((outage.until - outage.from) * 1000) + open;
-        outages.rows.push(vec![name, second(outage.from), lasted, length(outage.lost_ms)]);
+        let part = if outage.lost_ms < length_ms { ": another address answered" } else { "" };
+        let (lasted, down) = (length(length_ms) + open, length(outage.lost_ms) + part);
+        section.rows.push(vec![name, second(outage.from), lasted, down]);
     }
-    [totals, outages]
+    section
+}
+
+fn other_failures(mut all: Vec<((i64, i64, Uncounted), String)>) -> Section {
+    let header = &["What", "Start", "Length", "Why it does not count"];
+    let mut section = Section::new("Failures that do not count", OTHER_FAILURES, header);
+    if let Some(earlier @ 1..) = all.len().checked_sub(OTHER_FAILURES_MAX) {
+        section.gaps.push(format!("{earlier} earlier ones are not listed."));
+    }
+
+    all.sort();
+    for ((from, until, reason), name) in all.into_iter().rev().take(OTHER_FAILURES_MAX) {
+        let why = match reason {
+            Uncounted::OneAddress => "the requests came from one address, which anybody can cause",
+            Uncounted::MostSucceeded => "most requests of that minute succeeded",
+        };
+        section.rows.push(vec![name, second(from), length((until - from) * 1000), why.to_owned()]);
+    }
+    section
 }
 
 /// Returns all records as one, and the time until which they should reach. Names what is missing.
@@ -157,8 +191,6 @@ fn length(ms: i64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use ennead_model::availability::Outage;
-
     use super::*;
 
     #[test]

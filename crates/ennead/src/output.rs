@@ -45,7 +45,7 @@ pub(crate) fn print_apps(listed: &[Listed], json: bool) {
     let row = |app: &Listed| {
         let has_failed = app.last_run.as_ref().is_some_and(|run| run.state == RunState::Failed);
         let tone = if has_failed || app.ready < app.replicas { Tone::Warn } else { Tone::Plain };
-        let ready = match (&app.schedule, &app.last_run) {
+        let mut ready = match (&app.schedule, &app.last_run) {
             (None, _) if app.finishing > 0 => {
                 format!("{} of {}, {} finishing", app.ready, app.replicas, app.finishing)
             }
@@ -53,6 +53,7 @@ pub(crate) fn print_apps(listed: &[Listed], json: bool) {
             (Some(_), Some(run)) => run.to_string(),
             (Some(schedule), None) => format!("runs at {schedule}"),
         };
+        ready.extend(app.restarts.as_ref().map(|restarts| format!(", {restarts}")));
         let [requests, errors, time, p99] = app.traffic.map_or_default(|traffic| traffic.cells());
         let nodes: Vec<&str> = app.nodes.iter().map(String::as_str).collect();
         vec![

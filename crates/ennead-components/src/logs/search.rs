@@ -2,8 +2,8 @@
 
 use ennead_host::Command;
 use ennead_model::{AppName, NodeName};
-use jiff::Timestamp;
-use serde::Deserialize;
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
 
 /// The socket through which root reaches the store on its node.
 pub const SOCKET: &str = "/run/ennead-logs/operator.sock";
@@ -20,6 +20,24 @@ const DATABASE: &str = r#"| extract_regexp if (SYSLOG_IDENTIFIER:=postgres) "^((
 /// Timeout for the store in seconds.
 const ANSWER_MAX_S: &str = "25";
 
+/// The start or end of a period.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Moment {
+    /// An age stays an age, so that a node can apply its own clock: the operator's may be wrong.
+    SecondsAgo(u32),
+    At(Timestamp),
+}
+
+impl Moment {
+    pub fn time(self, now: Timestamp) -> Timestamp {
+        match self {
+            Self::SecondsAgo(seconds) => now - SignedDuration::from_secs(seconds.into()),
+            Self::At(time) => time,
+        }
+    }
+}
+
 /// The criteria of a search.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Search {
@@ -29,8 +47,9 @@ pub struct Search {
     pub node: Option<NodeName>,
     /// The wanted levels, as part of a regular expression.
     pub levels: Option<&'static str>,
-    /// Only lines newer than this, for example `1h`.
-    pub since: Option<String>,
+    pub since: Option<Moment>,
+    /// Lines of that very moment are left out.
+    pub until: Option<Moment>,
     /// Words and phrases that the line must contain, or `FIELD:VALUE`.
     pub words: Vec<String>,
 }
@@ -75,7 +94,14 @@ impl Search {
         if !streams.is_empty() {
             parts.push(format!("{{{}}}", streams.join(",")));
         }
-        parts.extend(self.since.as_ref().map(|since| format!("_time:{since}")));
+        parts.extend(self.since.map(|since| match since {
+            Moment::SecondsAgo(seconds) => format!("_time:{seconds}s"),
+            Moment::At(time) => format!("_time:>={time}"),
+        }));
+        parts.extend(self.until.map(|until| match until {
+            Moment::SecondsAgo(seconds) => format!("_time:>{seconds}s"),
+            Moment::At(time) => format!("_time:<{time}"),
+        }));
         parts.extend(words.map(|word| quoted(word)));
 
         let levels = self.levels.map(|levels| format!("level:~\"^(?i)({levels})\""));

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use ennead_host::clock::now;
 use jiff::Timestamp;
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::checker::Measured;
 use crate::history::History;
@@ -15,7 +15,7 @@ use crate::traffic::impact::Impact;
 pub(crate) const PAUSE_MIN_S: u32 = 2;
 
 /// How a case has ended, from best to worst.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
     Passed,

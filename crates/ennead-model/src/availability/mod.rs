@@ -74,8 +74,20 @@ pub struct Record {
     /// When most real requests to each route failed, by the address that the load balancer held.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub failed: BTreeMap<String, ByAddress>,
+    /// When requests to each route failed without an outage.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub uncounted: BTreeMap<String, BTreeMap<Uncounted, Spans>>,
     /// When the database committed a write.
     pub writes: Spans,
+}
+
+/// Why failed requests were no outage.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Uncounted {
+    /// Anybody can make requests fail.
+    OneAddress,
+    MostSucceeded,
 }
 
 /// A time in which at least one address that counted gave no answer.
@@ -111,6 +123,30 @@ impl Record {
         for (route, failed) in &other.failed {
             merge_all(self.failed.entry(route.clone()).or_default(), failed);
         }
+        for (route, reasons) in &other.uncounted {
+            for (reason, spans) in reasons {
+                let own = self.uncounted.entry(route.clone()).or_default();
+                own.entry(*reason).or_default().merge(spans);
+            }
+        }
+    }
+
+    /// Returns the times after `from` in which a route's requests failed, apart from its outages.
+    pub fn uncounted(
+        &self,
+        route: &str,
+        from: i64,
+        outages: &[Outage],
+    ) -> Vec<(i64, i64, Uncounted)> {
+        let mut found = Vec::new();
+        for (reason, spans) in self.uncounted.get(route).into_iter().flatten() {
+            for &(start, end) in spans.0.iter().filter(|span| span.1 > from) {
+                if !outages.iter().any(|it| it.from <= start && end <= it.until) {
+                    found.push((start, end, *reason));
+                }
+            }
+        }
+        found
     }
 
     /// Returns `None` if the route has not answered before `until`.

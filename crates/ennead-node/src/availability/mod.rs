@@ -115,6 +115,10 @@ async fn judge_visitors(
         tracing::warn!("no alert learns what visitors get: {}", with_causes(&error));
     }
 
+    for (route, reason) in visitors.uncounted() {
+        let of_route = record.uncounted.entry(route.clone()).or_default();
+        of_route.entry(reason).or_default().add(span.0, span.1);
+    }
     for (route, (from, until)) in visitors.outages() {
         let entries: Vec<(Option<String>, Vec<Ipv4Addr>)> = read(ENTRIES_PATH);
         let addresses = entries.into_iter().flat_map(|(_, addresses)| addresses);

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::IpAddr;
 
 use ennead_components::status::Metrics;
+use ennead_model::availability::Uncounted;
 use serde::Deserialize;
 
 /// A minute.
@@ -112,6 +113,11 @@ impl Visitors {
         self.0.iter().filter_map(|(name, route)| Some((name, route.outage()?)))
     }
 
+    /// Returns the routes of which requests have failed in the last round without an outage.
+    pub(super) fn uncounted(&self) -> impl Iterator<Item = (&String, Uncounted)> {
+        self.0.iter().filter_map(|(name, route)| Some((name, route.uncounted()?)))
+    }
+
     pub(super) fn metrics(&self) -> Metrics {
         let mut metrics = Metrics::default();
         for (name, route) in &self.0 {
@@ -125,15 +131,28 @@ impl Visitors {
 }
 
 impl Route {
-    fn outage(&self) -> Option<(i64, i64)> {
+    /// Returns the failures of the last minute: all, and those of the worst address.
+    fn failures(&self) -> (u64, u64) {
         let mut by_network = BTreeMap::<_, u64>::new();
         for (network, count) in self.past.iter().flat_map(|round| &round.failed) {
             *by_network.entry(network).or_default() += count;
         }
-
         let known = by_network.iter().filter(|(network, _)| network.is_some());
-        let worst = known.map(|(_, count)| *count).max().unwrap_or(0);
-        let failed = by_network.values().sum::<u64>() - worst;
+        (by_network.values().sum(), known.map(|(_, count)| *count).max().unwrap_or(0))
+    }
+
+    fn uncounted(&self) -> Option<Uncounted> {
+        let (all, worst) = self.failures();
+        if all < FAILURES_MIN || self.past.back()?.failed.is_empty() || self.outage().is_some() {
+            return None;
+        }
+        let is_one_address = worst > 1 && all - worst < FAILURES_MIN;
+        Some(if is_one_address { Uncounted::OneAddress } else { Uncounted::MostSucceeded })
+    }
+
+    fn outage(&self) -> Option<(i64, i64)> {
+        let (all, worst) = self.failures();
+        let failed = all - worst;
         let served: u64 = self.past.iter().map(|round| round.served).sum();
         if failed < FAILURES_MIN || failed <= served {
             return None;
@@ -160,6 +179,10 @@ mod tests {
     /// Returns the outage after a minute in which each round has these failures, each with a client
     /// and how it ends, and this many other requests.
     fn minute(failures: &[(&str, &str)], served: u64, is_blocked: bool) -> Option<(i64, i64)> {
+        after_a_minute(failures, served, is_blocked).outages().next().map(|(_, span)| span)
+    }
+
+    fn after_a_minute(failures: &[(&str, &str)], served: u64, is_blocked: bool) -> Visitors {
         let (mut visitors, mut total) = (Visitors::default(), 0);
         for round in 0..=12 {
             for (client, end) in failures {
@@ -170,7 +193,7 @@ mod tests {
             let totals = [("shop".to_owned(), total)].into();
             visitors.end_round((round * 5, round * 5 + 5), &totals, |_| is_blocked);
         }
-        visitors.outages().next().map(|(_, span)| span)
+        visitors
     }
 
     const ERROR: &str = r#""status": 500, "duration_ms": 3, "ended": "----""#;
@@ -184,6 +207,17 @@ mod tests {
         assert_eq!(minute(&three(GAVE_UP), 0, false), Some((5, 65)));
         assert_eq!(minute(&three(MOVED_ON), 0, false), None);
         assert_eq!(minute(&three(ERROR), 4, false), None);
+    }
+
+    #[test]
+    fn failures_that_are_no_outage_have_their_reason() {
+        let reason = |failures: &[_], served| {
+            after_a_minute(failures, served, false).uncounted().next().map(|(_, reason)| reason)
+        };
+        let three = [("10.0.0.1", ERROR), ("10.0.0.2", ERROR), ("10.0.0.3", ERROR)];
+        assert_eq!(reason(&three[..1], 0), Some(Uncounted::OneAddress));
+        assert_eq!(reason(&three, 4), Some(Uncounted::MostSucceeded));
+        assert_eq!([reason(&three, 0), reason(&[], 4)], [None, None]);
     }
 
     #[test]

@@ -3,6 +3,8 @@
 use camino::Utf8PathBuf;
 use clap::{Args, Subcommand};
 
+use super::period::Period;
+
 /// What to do with the audit log.
 #[derive(Debug, Subcommand)]
 pub(crate) enum AuditCommand {
@@ -20,9 +22,11 @@ pub(crate) struct AuditShowArgs {
     /// Print JSON
     #[arg(long)]
     pub(crate) json: bool,
-    /// Number of runs to show
-    #[arg(short, value_name = "N", default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
-    pub(crate) n: u32,
+    #[command(flatten)]
+    pub(crate) period: Period,
+    /// Newest runs to show [default: 20, with --since all]
+    #[arg(short, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
+    pub(crate) n: Option<u32>,
 }
 
 /// Arguments of `audit verify`.

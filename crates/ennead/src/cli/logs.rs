@@ -5,6 +5,8 @@ use std::str::FromStr;
 use clap::{Args, ValueEnum};
 use ennead_model::NodeName;
 
+use super::period::Period;
+
 /// Arguments of `logs`.
 #[derive(Debug, Args)]
 pub(crate) struct LogsArgs {
@@ -19,11 +21,10 @@ pub(crate) struct LogsArgs {
     /// Only lines of this severity or worse
     #[arg(long)]
     pub(crate) level: Option<Level>,
-    /// Only lines newer than this, for example 30m, 2d or "2026-12-17 14:05" in UTC
-    #[arg(long, value_name = "TIME", value_parser = age)]
-    pub(crate) since: Option<String>,
+    #[command(flatten)]
+    pub(crate) period: Period,
     /// Keep printing new lines
-    #[arg(long, short, conflicts_with = "web")]
+    #[arg(long, short, conflicts_with_all = ["web", "until"])]
     pub(crate) follow: bool,
     /// Newest lines to print [default: 50, with --since 10000]
     #[arg(long, short = 'n', value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
@@ -31,6 +32,9 @@ pub(crate) struct LogsArgs {
     /// Open the search page instead
     #[arg(long)]
     pub(crate) web: bool,
+    /// Print each line as JSON
+    #[arg(long, conflicts_with = "web")]
+    pub(crate) json: bool,
 }
 
 /// How severe a line is.
@@ -53,18 +57,5 @@ impl Level {
             Self::Warning => "[4-6]0$|warn|err|crit|fatal|panic|alert|emerg",
             Self::Info => "[3-6]0$|info|notice|warn|err|crit|fatal|panic|alert|emerg",
         }
-    }
-}
-
-fn age(text: &str) -> Result<String, &'static str> {
-    let number = text.strip_suffix(['s', 'm', 'h', 'd', 'w']).unwrap_or_default();
-    if let Ok(1..) = number.parse::<u32>() {
-        return Ok(text.to_owned());
-    }
-
-    let now = ennead_host::clock::now();
-    match ennead_platform::restore_target::parse_time(text, now) {
-        Ok(time) => Ok(format!("{}s", now.duration_since(time).as_secs() + 1)),
-        Err(_) => Err("expected an age with the unit s, m, h, d or w, such as 30m, or a past time"),
     }
 }

@@ -19,6 +19,7 @@ mod mentions;
 pub(crate) mod new_project;
 pub(crate) mod nodes;
 pub(crate) mod people;
+pub(crate) mod period;
 pub(crate) mod secrets;
 mod versions;
 pub(crate) mod volume;

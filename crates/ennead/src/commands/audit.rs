@@ -18,6 +18,7 @@ use crate::ui::{self, Cell, Tone};
 
 /// Number of digits shown of a digest.
 const DIGEST_DIGITS: usize = 12;
+const DEFAULT_RUNS: u32 = 20;
 
 fn log_of(global: &Global) -> Result<(AuditLog, String), CommandError> {
     let checked = check_spec(&global.spec)?;
@@ -26,19 +27,22 @@ fn log_of(global: &Global) -> Result<(AuditLog, String), CommandError> {
 }
 
 pub(crate) async fn show(global: &Global, args: &AuditShowArgs) -> Result<Exit, CommandError> {
+    let (since, until) = args.period.times()?;
     let (log, platform) = log_of(global)?;
     deploy_keys::uses::collect_if_possible(global).await;
     let (records, problems) = log.examine().or_exit(Exit::Usage)?;
 
     let mut runs = runs(&records);
-    let limit = usize::try_from(args.n).unwrap_or(usize::MAX);
+    runs.retain(|run| Some(run.at) >= since && until.is_none_or(|until| run.at < until));
+    let limit = args.n.unwrap_or(if since.is_some() { u32::MAX } else { DEFAULT_RUNS }) as usize;
     let omitted = runs.len().saturating_sub(limit);
     runs.drain(..omitted);
 
     if args.json {
         ui::json(&runs);
     } else if runs.is_empty() {
-        ui::say(format!("{platform} has no recorded changes on this machine."));
+        let period = if since.or(until).is_some() { " in that period" } else { "" };
+        ui::say(format!("{platform} has no recorded changes on this machine{period}."));
     } else {
         table(&runs);
         if omitted > 0 {

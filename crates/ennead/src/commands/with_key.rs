@@ -56,7 +56,8 @@ pub(crate) async fn run(
 }
 
 fn logs(args: &LogsArgs) -> Result<Request, CommandError> {
-    let is_plain = args.node.is_none() && args.level.is_none() && args.since.is_none() && !args.web;
+    let is_plain =
+        args.node.is_none() && args.level.is_none() && args.period.since.is_none() && !args.web;
     match args.words.as_slice() {
         [app] if is_plain => {
             let app = app.parse().or_exit(Exit::Usage)?;

@@ -1,21 +1,44 @@
 //! Data for the "Applications" page, as in `ennead app list`.
 
+use std::time::Duration;
+
 use ennead_components::kubernetes;
 use ennead_console::view::{App, Apps, Tone, Version};
+use ennead_console::{OpenPages, Page};
 use ennead_deploy::cluster::Cluster;
 use ennead_deploy::listing::{Listed, all};
 use ennead_deploy::objects::{Kind, RunState};
 use ennead_deploy::versions::{KeptVersion, kept};
+use ennead_host::clock;
 use ennead_platform::session::Session;
 
+use super::{Shown, change, in_words, pause_after, wait_for_visitors};
 use crate::error::CommandError;
 
 /// The objects that show which versions exist and where they run.
 pub(super) const OBJECTS: &[Kind] =
     &[Kind::Deployment, Kind::ReplicaSet, Kind::CronJob, Kind::Job, Kind::Pod];
 
+const PAUSE: Duration = Duration::from_secs(20);
+
+/// Keeps the data up to date while the page is open. Never returns.
+pub(super) async fn keep_asking(session: &Session, shown: &Shown, pages: &OpenPages) {
+    loop {
+        wait_for_visitors(shown, pages, Page::Apps).await;
+
+        let began = clock::now();
+        let apps = look(session).await;
+        change(shown, |model| {
+            let action = model.apps.action.take();
+            model.apps = Apps { action, ..apps };
+            model.observed.apps = Some(began);
+        });
+        pause_after(began, PAUSE).await;
+    }
+}
+
 /// Returns all applications in the spec.
-pub(super) async fn look(session: &Session) -> Apps {
+async fn look(session: &Session) -> Apps {
     let fleet = &session.spec().fleet;
     let empty = Apps { is_known: true, ..Apps::default() };
     if fleet.apps.is_empty() || fleet.running(kubernetes::NAME).next().is_none() {
@@ -23,7 +46,7 @@ pub(super) async fn look(session: &Session) -> Apps {
     }
     match list(session).await {
         Ok(apps) => Apps { apps, ..empty },
-        Err(error) => Apps { error: Some(super::in_words(&error)), ..empty },
+        Err(error) => Apps { error: Some(in_words(&error)), ..empty },
     }
 }
 
@@ -44,7 +67,8 @@ pub(super) fn describe(kept: &[KeptVersion], app: Listed) -> App {
             }
         },
         (_, None) => {
-            let state = format!("{} of {} replicas ready", app.ready, app.replicas);
+            let mut state = format!("{} of {} replicas ready", app.ready, app.replicas);
+            state.extend(app.restarts.as_ref().map(|restarts| format!("; {restarts}")));
             let tone = match app.ready {
                 0 if app.replicas > 0 => Tone::Bad,
                 ready if ready < app.replicas => Tone::Warn,

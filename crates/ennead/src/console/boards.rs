@@ -1,8 +1,8 @@
 //! Answers the requests for dashboards, for the page of an application, and for log lines.
 
-use ennead_components::logs::{self, Search};
+use ennead_components::logs::{self, Moment, Search};
 use ennead_console::Question;
-use ennead_console::board::{Board, Subject};
+use ennead_console::board::{Board, Log, LogSearch, Subject};
 use ennead_console::view::Tone;
 use ennead_deploy::cluster::Cluster;
 use ennead_deploy::listing::{for_people, listed};
@@ -14,6 +14,7 @@ use ennead_model::{App, NodeName};
 use ennead_platform::logs::newest;
 use ennead_platform::session::Session;
 use futures::StreamExt as _;
+use jiff::SignedDuration;
 use serde_json::{Value, json};
 use tokio::sync::mpsc::UnboundedReceiver;
 
@@ -31,9 +32,9 @@ const LOG_LINES: u32 = 200;
 
 pub(super) async fn keep_answering(session: &Session, questions: &mut UnboundedReceiver<Question>) {
     let questions = futures::stream::poll_fn(|context| questions.poll_recv(context));
-    let answer = async |Question { subject, range, answer }| {
+    let answer = async |Question { subject, range: (_, seconds), search, answer }| {
         let mut board = Board::default();
-        if let Err(error) = Box::pin(look(session, &mut board, subject, range)).await {
+        if let Err(error) = Box::pin(look(session, &mut board, subject, seconds, search)).await {
             board.error = Some(in_words(&error));
         }
         // The browser may have left.
@@ -46,10 +47,17 @@ async fn look(
     session: &Session,
     board: &mut Board,
     subject: Subject,
-    (since, seconds): (&str, i64),
+    seconds: u32,
+    asked: LogSearch,
 ) -> Result<(), CommandError> {
     let fleet = &session.spec().fleet;
-    let search = Search { since: Some(since.to_owned()), ..Search::default() };
+    let search = Search {
+        since: Some(Moment::SecondsAgo(seconds)),
+        until: asked.until.map(Moment::At),
+        words: asked.words.split_whitespace().map(str::to_owned).collect(),
+        ..Search::default()
+    };
+    let seconds = seconds.into();
     "Nothing to show".clone_into(&mut board.title);
     session.find_nodes().await?;
 
@@ -69,21 +77,26 @@ async fn look(
                 return Ok(());
             };
 
-            board.title = name;
+            board.title.clone_from(&name);
             let dashboard = dashboard_of(app);
             let search = Search { app: Some(app.name.clone()), ..search };
-            let ((), lines) = tokio::join!(
+            let selector = format!("app={name}");
+            let ((), log, objects) = tokio::join!(
                 fill(session, board, &dashboard, seconds),
-                lines(session, &search, APP_LINES)
+                log(session, &search, APP_LINES),
+                async { Cluster::open(session).await?.get(OBJECTS, &selector).await }
             );
 
-            let objects =
-                Cluster::open(session).await?.get(OBJECTS, &format!("app={}", app.name)).await?;
+            // The lines are wanted most when Kubernetes does not answer.
+            if let Ok(Some(log)) = &log {
+                board.log = Some(Log { of: name, search: asked, ..log.clone() });
+            }
+            let objects = objects?;
             board.app =
                 Some(describe(&kept(&objects, app.name.as_str()), listed(app, &objects, None)));
             board.runs = objects.jobs.iter().map(describe_run).collect();
             board.runs.sort_by(|one, other| other.0.cmp(&one.0));
-            board.lines = lines?;
+            log?;
         }
         Subject::Logs(name) => {
             let app = fleet.apps.get(name.as_str()).map(|it| it.name.clone());
@@ -95,10 +108,12 @@ async fn look(
                 (None, None) => "Warnings and errors".to_owned(),
             };
 
-            board.lines =
-                lines(session, &Search { app, node, levels, ..search }, LOG_LINES).await?;
-            board.error =
-                board.lines.is_none().then(|| "No node has the component `logs`.".to_owned());
+            // The form stays after a wrong filter, so that it can be corrected.
+            let form = Log { of: name, search: asked, ..Log::default() };
+            board.log = Some(form.clone());
+            let log = log(session, &Search { app, node, levels, ..search }, LOG_LINES).await?;
+            board.error = log.is_none().then(|| "No node has the component `logs`.".to_owned());
+            board.log = log.map(|log| Log { lines: log.lines, older: log.older, ..form });
         }
     }
     Ok(())
@@ -130,11 +145,8 @@ fn describe_run(job: &Job) -> (String, Tone, &'static str) {
     }
 }
 
-async fn lines(
-    session: &Session,
-    search: &Search,
-    count: u32,
-) -> Result<Option<Vec<[String; 3]>>, CommandError> {
+/// Returns the newest lines; `None` without a log store.
+async fn log(session: &Session, search: &Search, count: u32) -> Result<Option<Log>, CommandError> {
     let stores: Vec<&NodeName> =
         session.spec().fleet.running(logs::NAME).map(|it| &it.name).collect();
     if stores.is_empty() {
@@ -145,5 +157,10 @@ async fn lines(
         let origin = if search.app.is_some() { node } else { format!("{node} {program}") };
         [time.strftime("%b %-d %H:%M:%S").to_string(), origin, format!("{text:.1000}")]
     };
-    Ok(Some(newest(session, &stores, search, count).await?.into_iter().map(line).collect()))
+
+    // The next page begins with the line that is one too many, and all others of its time.
+    let mut found = newest(session, &stores, search, count + 1).await?;
+    let next = if found.len() > count as usize { found.pop_first() } else { None };
+    let older = next.map(|line| line.time + SignedDuration::from_nanos(1));
+    Ok(Some(Log { lines: found.into_iter().map(line).collect(), older, ..Log::default() }))
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use ennead_components::backup::restore::restore_test::Outcome;
 use ennead_console::audit_report::Section;
 use ennead_console::view::{Database, Repository, Tone};
+use ennead_console::{OpenPages, Page};
 use ennead_host::clock;
 use ennead_model::{Role, components};
 use ennead_platform::backups::{Listed, look, repositories};
@@ -26,9 +27,9 @@ const PAUSE: Duration = Duration::from_mins(1);
 const QUERY_WIDTH: usize = 200;
 
 /// Keeps the data up to date while a page is open. Never returns.
-pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
+pub(super) async fn keep_asking(session: &Session, shown: &Shown, pages: &OpenPages) {
     loop {
-        wait_for_visitors(shown).await;
+        wait_for_visitors(shown, pages, Page::Data).await;
 
         let began = clock::now();
         let (mut error, mut listed) = (None, Vec::new());
@@ -41,7 +42,7 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
         change(shown, |model| {
             let data = &mut model.data;
             (data.error, data.repositories, data.cache) = (error, listed, cache);
-            data.queries = queries.unwrap_or_default();
+            data.queries = queries;
             model.observed.data = Some(began);
         });
         pause_after(began, PAUSE).await;
@@ -133,7 +134,8 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
     let hits = "sum(rate(redis_keyspace_hits_total[1h]))";
     let misses = "sum(rate(redis_keyspace_misses_total[1h]))";
     let question = [
-        named("hits", &format!("100 * {hits} / ({hits} + {misses})")),
+        // Of a few reads, the share says nothing.
+        named("hits", &format!("100 * {hits} / ({hits} + {misses} > 100 / 3600)")),
         named("memory", "100 * max(redis_memory_used_bytes / redis_memory_max_bytes)"),
         named("keys", "sum(max by (cache, db) (redis_db_keys))"),
         named("clients", "sum(redis_connected_clients)"),
@@ -153,8 +155,21 @@ async fn cache(session: &Session) -> Vec<(&'static str, String)> {
     figures.into_iter().flatten().collect()
 }
 
-/// Returns the tables of `ennead database queries`; `None` if the primary does not answer.
-async fn queries(session: &Session) -> Option<Vec<Section>> {
-    let report = Report::ask(session, &primary(session).await.ok()?, None).await.ok()?;
-    Some(report.sections(QUERY_WIDTH))
+/// Returns the tables of `ennead database queries`, or one that says why they are missing.
+async fn queries(session: &Session) -> Vec<Section> {
+    if session.spec().fleet.running(components::POSTGRES).next().is_none() {
+        return Vec::new();
+    }
+    let report = async { Report::ask(session, &primary(session).await?, None).await };
+    match report.await {
+        Ok(report) => report.sections(QUERY_WIDTH),
+        Err(error) => {
+            let section = Section::new("Queries", "On the primary.", &[]);
+            vec![Section {
+                if_empty: "They are not known.",
+                gaps: vec![in_words(&error)],
+                ..section
+            }]
+        }
+    }
 }

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use ennead_components::components_of;
 use ennead_components::prometheus::TimeRange;
-use ennead_console::view::{Alert, Apps, Line, Load};
+use ennead_console::view::{Alert, Line, Load};
+use ennead_console::{OpenPages, Page};
 use ennead_deploy::traffic::slowest;
 use ennead_host::clock;
 use ennead_model::components;
@@ -24,9 +25,9 @@ use super::{Shown, change, in_words, pause_after, sentence, wait_for_visitors};
 const PAUSE: Duration = Duration::from_secs(15);
 
 /// Keeps the data up to date while a page is open. Never returns.
-pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
+pub(super) async fn keep_asking(session: &Session, shown: &Shown, pages: &OpenPages) {
     loop {
-        wait_for_visitors(shown).await;
+        wait_for_visitors(shown, pages, Page::Platform).await;
 
         let began = clock::now();
         let (lines, load) = (lines(session).await, load(session).await);
@@ -41,13 +42,6 @@ pub(super) async fn keep_asking(session: &Session, shown: &Shown) {
             (platform.lines, platform.load) = (lines, load);
             (platform.alerts, platform.unread_alerts) = (alerts, unread);
             platform.silences = silenced.iter().flatten().map(describe).collect();
-        });
-
-        let apps = super::apps::look(session).await;
-        change(shown, |model| {
-            let action = model.apps.action.take();
-            model.apps = Apps { action, ..apps };
-            model.observed.apps = Some(began);
         });
         pause_after(began, PAUSE).await;
     }

@@ -11,6 +11,7 @@ mod export;
 mod metrics;
 mod orders;
 mod panels;
+mod reports;
 mod servers;
 mod trial;
 
@@ -19,7 +20,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_console::view::Model;
-use ennead_console::{Access, Console, Order, Question, router};
+use ennead_console::{Access, Console, OpenPages, Order, Page, Question, router};
 use ennead_host::store;
 use ennead_host::{Command, Host as _, LocalHost, clock, environment, files};
 use ennead_model::sha256_hex;
@@ -62,7 +63,9 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<Exit, Com
         orders::begin(&for_orders, &order)?;
         sender.send(order).map_err(|_| "The console is stopping.".to_owned())
     };
-    let console = Console { model, access, obey: Box::new(obey), questions };
+    let pages = Arc::new(OpenPages::default());
+    let console =
+        Console { model, open: Arc::clone(&pages), access, obey: Box::new(obey), questions };
 
     let cancel = cancelled_by_ctrl_c()?;
     let url = format!("http://{host}/?key={key}");
@@ -74,7 +77,7 @@ pub(crate) async fn run(global: &Global, args: &ConsoleArgs) -> Result<Exit, Com
         // This ends after Ctrl-C, once the current action has finished.
         () = orders::execute(global, ordered, &shown, &cancel) => {}
         // Some browsers do not return until they are closed.
-        _ = futures::future::join(open(&url), observe(global, session, &shown, incoming)) => {}
+        _ = futures::future::join(open(&url), observe(global, session, &shown, &pages, incoming)) => {}
     }
     Ok(Exit::Done)
 }
@@ -84,6 +87,7 @@ async fn observe(
     global: &Global,
     mut session: Session,
     shown: &Shown,
+    pages: &OpenPages,
     mut questions: mpsc::UnboundedReceiver<Question>,
 ) {
     loop {
@@ -93,10 +97,12 @@ async fn observe(
         });
         let changed = tokio::select! {
             changed = changed_spec(global, session.spec_sha256()) => changed,
-            () = servers::keep_looking(&session, shown) => return,
-            () = metrics::keep_asking(&session, shown) => return,
-            () = data::keep_asking(&session, shown) => return,
-            () = keep_reading_availability(&session, shown) => return,
+            () = servers::keep_looking(&session, shown, pages) => return,
+            () = metrics::keep_asking(&session, shown, pages) => return,
+            () = apps::keep_asking(&session, shown, pages) => return,
+            () = data::keep_asking(&session, shown, pages) => return,
+            () = keep_reading_availability(&session, shown, pages) => return,
+            () = reports::keep_listing(&session, shown, pages) => return,
             () = boards::keep_answering(&session, &mut questions) => return,
         };
         session = changed;
@@ -104,9 +110,9 @@ async fn observe(
 }
 
 /// Keeps the "Availability" page up to date. Never returns.
-async fn keep_reading_availability(session: &Session, shown: &Shown) {
+async fn keep_reading_availability(session: &Session, shown: &Shown, pages: &OpenPages) {
     loop {
-        wait_for_visitors(shown).await;
+        wait_for_visitors(shown, pages, Page::Availability).await;
         let began = clock::now();
         let sections = availability::sections(session, None).await;
         change(shown, |model| {
@@ -120,6 +126,13 @@ async fn keep_reading_availability(session: &Session, shown: &Shown) {
 async fn pause_after(began: Timestamp, usual: Duration) {
     let took = clock::now().duration_since(began).unsigned_abs();
     clock::pause_for(usual.max((took * 4).min(SLOW_PAUSE))).await;
+}
+
+/// Waits until something that `watched` takes from the model has changed.
+async fn changed<T: PartialEq>(shown: &Shown, watched: impl Fn(&Model) -> T) {
+    let before = watched(&shown.borrow());
+    // The sender outlives this.
+    let _ = shown.subscribe().wait_for(|model| watched(model) != before).await;
 }
 
 /// Waits until the spec has changed and has no errors.
@@ -157,14 +170,9 @@ fn change(shown: &Shown, work: impl FnOnce(&mut Model)) {
     shown.send_modify(|model| work(Arc::make_mut(model)));
 }
 
-/// Returns whether a page is open. The first receiver is the web server itself.
-fn is_watched(shown: &Shown) -> bool {
-    shown.receiver_count() > 1
-}
-
 /// Waits until a page is open and the servers' addresses are known.
-async fn wait_for_visitors(shown: &Shown) {
-    while !is_watched(shown) || shown.borrow().platform.looked.is_none() {
+async fn wait_for_visitors(shown: &Shown, pages: &OpenPages, page: Page) {
+    while !pages.has(page) || !shown.borrow().has_addresses {
         clock::pause_for(POLL_PAUSE).await;
     }
 }

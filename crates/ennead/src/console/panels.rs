@@ -13,7 +13,7 @@ use serde_json::Value;
 
 /// Points of a chart, at most.
 const POINTS: i64 = 240;
-/// Lines for one query, at most. Nobody can tell more apart.
+/// Lines of a chart, at most. Nobody can tell more apart.
 const SERIES_MAX: usize = 100;
 /// Prometheus reads its targets this often, in seconds.
 const STEP_MIN: i64 = 15;
@@ -75,15 +75,17 @@ pub(super) async fn fill(session: &Session, board: &mut Board, dashboard: &Value
     for panel in panels {
         let mut shown = describe(panel);
         for (target, answer) in items(&panel["targets"]).zip(&mut answers) {
-            if let Some(error) = answer.error {
-                shown.description = format!("Its query failed: {error}");
-            }
+            shown.error = answer.error.or(shown.error);
             let line = |series: metrics::Series| Series {
                 name: legend(text(&target["legendFormat"]), &series),
                 points: series.points,
             };
-            shown.series.extend(answer.series.into_iter().take(SERIES_MAX).map(line));
+            shown.series.extend(answer.series.into_iter().map(line));
         }
+        // Replicas that have ended come last in the legend.
+        let end = |series: &Series| series.points.last().map_or(0.0, |(time, _)| *time);
+        shown.series.sort_by(|one, other| end(other).total_cmp(&end(one)));
+        shown.series.truncate(SERIES_MAX);
         board.panels.push(shown);
     }
 }
@@ -109,6 +111,7 @@ fn describe(panel: &Value) -> Panel {
     Panel {
         title: text(&panel["title"]).to_owned(),
         description: text(&panel["description"]).to_owned(),
+        error: None,
         is_figure: panel["type"] == "stat",
         shows_names: panel["options"]["textMode"] == "name",
         unit: text(&field["unit"]).to_owned(),

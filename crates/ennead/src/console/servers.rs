@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use ennead_console::view::{Platform, Reserve, Server, Site, Tier, Tone};
-use ennead_host::clock::{self, pause_for};
+use ennead_console::view::{Model, Platform, Reserve, Server, Site, Tier, Tone};
+use ennead_console::{OpenPages, Page};
+use ennead_host::clock::{self, pause_for, timeout};
 use ennead_model::{
     Inventory, Known, Node, NodeName, Role, ServerFacts, Site as SpecSite, SiteName, TierName,
     components,
@@ -17,14 +18,13 @@ use futures::StreamExt as _;
 
 use super::data::databases;
 use super::duties::duties;
-use super::{POLL_PAUSE, Shown, change, is_watched, pause_after};
+use super::{POLL_PAUSE, Shown, change, changed, pause_after};
 use crate::error::CommandError;
 
-/// Pause between two checks.
-const PAUSE: Duration = Duration::from_secs(10);
-/// Pause between two checks if less than half of the API's hourly requests are left: the guards
-/// need them to switch off dead servers.
-const LONG_PAUSE: Duration = Duration::from_mins(1);
+/// Pause between two checks. A check of all nodes takes seconds of their CPU time, so the next one
+/// comes sooner only if the alerts change, or during a drill.
+const PAUSE: Duration = Duration::from_mins(1);
+const SHORT_PAUSE: Duration = Duration::from_secs(10);
 
 /// Returns the platform in the spec, before it was observed.
 pub(super) fn from_spec(spec: &Spec) -> Platform {
@@ -36,31 +36,45 @@ pub(super) fn from_spec(spec: &Spec) -> Platform {
 }
 
 /// Observes all servers once, and then repeatedly while a page is open. Never returns.
-pub(super) async fn keep_looking(session: &Session, shown: &Shown) {
+pub(super) async fn keep_looking(session: &Session, shown: &Shown, pages: &OpenPages) {
+    let is_watched = || [Page::Platform, Page::Trial, Page::Data].iter().any(|it| pages.has(*it));
     let mut inventory = Inventory::empty();
     loop {
         let (is_trial, began) = (shown.borrow().trial.is_running(), clock::now());
         let looked = look(session, shown, &mut inventory, is_trial).await;
-        change(shown, |model| match looked {
-            Ok(()) => model.platform.looked = Some(began),
-            Err(error) => {
-                model.platform.error = Some(format!("This may be out of date: {}", error.message));
+        change(shown, |model| {
+            model.has_addresses = true;
+            match looked {
+                Ok(()) => model.platform.looked = Some(began),
+                Err(error) => {
+                    let error = format!("This may be out of date: {}", error.message);
+                    model.platform.error = Some(error);
+                }
             }
         });
 
+        // The guards need the API's requests to switch off dead servers.
         let (left, hourly) = session.client().requests_left();
-        if is_trial {
-            pause_for(PAUSE).await;
-        } else {
-            pause_after(began, if left < hourly / 2 { LONG_PAUSE } else { PAUSE }).await;
-        }
+        let least = if left < hourly / 2 && !is_trial { PAUSE } else { SHORT_PAUSE };
+        let news = |model: &Model| {
+            let alerts = model.platform.alerts.iter().flatten();
+            let alerts: Vec<_> = alerts.map(|it| (it.name.clone(), it.more)).collect();
+            (alerts, model.platform.alerts.is_some(), model.trial.is_running())
+        };
+        let due = async {
+            let has_alerts = shown.borrow().platform.alerts.is_some();
+            if has_alerts && !is_trial {
+                timeout(PAUSE, changed(shown, news)).await;
+            }
+        };
+        tokio::join!(pause_after(began, least), due);
 
         // The next visitor may come much later, and must not take these states for new ones.
-        if !is_watched(shown) {
+        if !is_watched() {
             inventory = Inventory::empty();
             change(shown, |model| model.platform = from_spec(session.spec()));
         }
-        while !is_watched(shown) {
+        while !is_watched() {
             pause_for(POLL_PAUSE).await;
         }
     }
@@ -128,7 +142,7 @@ fn show(session: &Session, shown: &Shown, inventory: &Inventory) {
     let (sites, databases) = (sites(spec, status, &addresses, &pending), databases(status));
     let error = cloud.servers.is_empty().then(|| "Create the servers with `ennead up`.".to_owned());
     change(shown, |model| {
-        model.data.databases = databases;
+        (model.data.databases, model.has_addresses) = (databases, true);
         let platform = &mut model.platform;
         (platform.sites, platform.reserve, platform.error) = (sites, reserve, error);
         platform.looked.get_or_insert_with(clock::now);

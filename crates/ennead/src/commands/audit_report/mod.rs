@@ -54,10 +54,12 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
         let drills = "Failures that were caused on purpose. The directory `evidence` has their measurements.";
         let updates = "Updates of the operating system, and replaced servers.";
         let deploys = "New versions of applications, and rollbacks.";
-        let [totals, outages] = availability::sections(&session, Some(args.since.into())).await;
+        let [totals, outages, other_failures] =
+            availability::sections(&session, Some(args.since.into())).await;
         Ok::<_, CommandError>(vec![
             totals,
             outages,
+            other_failures,
             requests::section(&session, seconds).await,
             changes("Drills", drills, recent(), &["drill"]),
             restore_tests(&session).await,

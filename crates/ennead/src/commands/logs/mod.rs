@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use ennead_components::logs::{self, Line, Search};
+use ennead_components::logs::{self, Line, Moment, Search};
 use ennead_deploy::cluster::{logs_command, server};
 use ennead_host::clock::{Stopwatch, pause_for};
 use ennead_model::{AppName, NodeName};
@@ -38,6 +38,7 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
     let stores: Vec<&NodeName> =
         session.spec().fleet.running(logs::NAME).map(|node| &node.name).collect();
     let search = search(&session, args);
+    args.period.times()?;
 
     if let Some(node) = &args.node {
         session.require_node(node)?;
@@ -51,7 +52,8 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
         return page::open(&session, &stores, search).await.map(ExitCode::from);
     }
 
-    let count = args.lines.unwrap_or(if args.since.is_some() { LINES_MAX } else { DEFAULT_LINES });
+    let has_start = search.since.is_some();
+    let count = args.lines.unwrap_or(if has_start { LINES_MAX } else { DEFAULT_LINES });
     let begun = Stopwatch::start();
     let lines = newest(&session, &stores, &search, count).await?;
     if lines.is_empty() && !args.follow {
@@ -62,13 +64,14 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
             ui::say(format!("`{word}` is not an application. The spec has: {}.", apps.join(", ")));
         }
     }
-    if args.since.is_some() && lines.len() >= count as usize {
+    if has_start && lines.len() >= count as usize {
         ui::say(format!("Only the newest {count} lines; `-n COUNT` prints more."));
     }
 
     // While following, ignore lines that are older than the printed ones: they were left out
     // because of the limit, not because they arrived late.
-    let printed = Printed { after: lines.last().map(|line| line.time), lines: Mutex::default() };
+    let after = lines.last().map(|line| line.time);
+    let printed = Printed { after, json: args.json, lines: Mutex::default() };
     printed.print(lines, None);
     if args.follow {
         join_all(stores.iter().map(|store| follow(&session, store, &search, &printed, begun)))
@@ -85,7 +88,8 @@ fn search(session: &Session, args: &LogsArgs) -> Search {
     Search {
         node: args.node.clone(),
         levels: args.level.map(crate::cli::logs::Level::names),
-        since: args.since.clone(),
+        since: args.period.since,
+        until: args.period.until,
         words: words.to_vec(),
         app,
     }
@@ -98,7 +102,8 @@ async fn from_kubernetes(
     search: &Search,
 ) -> Result<ExitCode, CommandError> {
     let plain = Search { app: search.app.clone(), ..Search::default() };
-    let Some(app) = search.app.as_ref().filter(|_| *search == plain && !args.web) else {
+    let Some(app) = search.app.as_ref().filter(|_| *search == plain && !args.web && !args.json)
+    else {
         return Err(CommandError::usage("no node stores the platform's logs")
             .hint("add `logs` to the components of two nodes, then run `ennead up`")
             .hint("`ennead logs APP` prints an application's lines without it"));
@@ -119,8 +124,8 @@ async fn follow(
     loop {
         pause_for(FOLLOW_PAUSE).await;
         let query_start = Stopwatch::start();
-        let since = format!("{}s", (answered.elapsed() + LATE).as_secs());
-        let search = Search { since: Some(since), ..search.clone() };
+        let seconds = u32::try_from((answered.elapsed() + LATE).as_secs()).unwrap_or(u32::MAX);
+        let search = Search { since: Some(Moment::SecondsAgo(seconds)), ..search.clone() };
 
         match query(session, store, &search, LINES_MAX).await {
             Ok(lines) => {
@@ -145,6 +150,7 @@ async fn follow(
 struct Printed {
     /// The time of the newest line in the first output.
     after: Option<Timestamp>,
+    json: bool,
     lines: Mutex<BTreeSet<Line>>,
 }
 
@@ -154,7 +160,7 @@ impl Printed {
         let Ok(mut printed) = self.lines.lock() else { return };
         for line in lines {
             if Some(line.time) >= after && !printed.contains(&line) {
-                ui::line(format_line(&line));
+                ui::line(if self.json { json_line(&line) } else { format_line(&line) });
                 printed.insert(line);
             }
         }
@@ -163,6 +169,10 @@ impl Printed {
             printed.pop_first();
         }
     }
+}
+
+fn json_line(Line { time, node, program, text, .. }: &Line) -> String {
+    serde_json::json!({ "time": time, "node": node, "program": program, "text": text }).to_string()
 }
 
 /// Formats a line. Logged text may come from attackers, so it must not control the terminal or look

@@ -110,13 +110,16 @@ async fn first_answering<'s>(
 /// Returns the query parameters of the page's address. The page expects the time range separately
 /// from the query.
 fn parameters(mut search: Search) -> String {
-    let since = search.since.take();
+    let now = clock::now();
+    let (since, until) = (search.since.take(), search.until.take());
     let mut pairs = vec![("query", search.page_query())];
-    match since {
+    let end = until.map_or(now, |it| it.time(now));
+    let seconds = since.map_or(3600, |it| end.duration_since(it.time(now)).as_secs());
+    match since.or(until) {
         None => pairs.push(("g0.relative_time", "last_1_hour".to_owned())),
-        Some(since) => pairs.extend([
-            ("g0.range_input", since),
-            ("g0.end_input", clock::now().to_string()),
+        Some(_) => pairs.extend([
+            ("g0.range_input", format!("{seconds}s")),
+            ("g0.end_input", end.to_string()),
             ("g0.relative_time", "none".to_owned()),
         ]),
     }
