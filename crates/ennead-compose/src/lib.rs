@@ -8,7 +8,7 @@ mod table;
 use camino::{Utf8Component, Utf8Path, Utf8PathBuf};
 pub use compose::compose;
 use ennead_model::App;
-pub use env_file::read_env;
+pub use env_file::{Assignment, read_env};
 use table::Table;
 
 /// What is imported. Paths are relative to the directory of its first file.
@@ -17,12 +17,13 @@ pub struct Project<'a> {
     pub name: &'a str,
     /// The directory of its first file, as the spec refers to it.
     pub dir: &'a Utf8Path,
-    /// Returns the text of a file; `None` if it is not in the project.
-    pub read: &'a dyn Fn(&str) -> Option<String>,
+    /// Returns the text of a file, or why it cannot be read; `None` if it is not in the project.
+    pub read: &'a dyn Fn(&str) -> Result<Option<String>, String>,
     /// Returns whether a path is in the project.
     pub contains: &'a dyn Fn(&str) -> bool,
-    /// The text of the spec that the tables are for.
+    /// The text of the spec that the tables are for, and its table `apps`.
     pub spec: &'a str,
+    pub apps: toml::Table,
 }
 
 #[derive(Debug, Default)]
@@ -75,6 +76,11 @@ fn take(
 }
 
 impl Project<'_> {
+    /// Returns the text of a file that is searched for hints, and may be of any kind.
+    fn text(&self, path: &str) -> Option<String> {
+        (self.read)(path).ok()?
+    }
+
     /// Returns a path as the spec refers to it.
     fn source(&self, path: &str) -> String {
         joined(self.dir, path).into_string()
@@ -93,8 +99,7 @@ impl Project<'_> {
     /// Adds a question if an application of the spec already has this name in its `database`,
     /// `cache` or `volumes`.
     fn refuse_taken(&self, key: &str, name: &str, table: &mut Table) {
-        let spec: toml::Table = self.spec.parse().unwrap_or_default();
-        let mut apps = spec.get("apps").and_then(toml::Value::as_table).into_iter().flatten();
+        let mut apps = self.apps.iter();
         let is_taken = apps.any(|(app, keys)| match keys.get(key) {
             Some(toml::Value::Boolean(true)) => app == name,
             value => value.is_some_and(|it| it.as_str() == Some(name) || it.get(name).is_some()),
@@ -129,6 +134,12 @@ fn joined(dir: &Utf8Path, path: &str) -> Utf8PathBuf {
     if resolved == "" { ".".into() } else { resolved.components().collect() }
 }
 
+/// Returns the table `apps` of a spec's text; empty if it cannot be read.
+pub fn apps_of(spec: &str) -> toml::Table {
+    let spec: toml::Table = spec.parse().unwrap_or_default();
+    spec.get("apps").and_then(toml::Value::as_table).cloned().unwrap_or_default()
+}
+
 /// Returns a name that an application or a secret can have.
 pub fn slug(name: &str) -> String {
     name.to_ascii_lowercase()
@@ -154,10 +165,14 @@ pub fn procfile(
     project: &Project<'_>,
 ) -> Result<Imported, String> {
     let mut processes = Vec::new();
-    let lines = text.lines().map(str::trim).enumerate();
+    let lines = text.lines().flat_map(|line| line.split('\r')).map(str::trim).enumerate();
     for (at, line) in lines.filter(|(_, it)| !it.is_empty() && !it.starts_with('#')) {
-        let (name, command) =
-            line.split_once(':').ok_or(format!("line {} is not NAME: COMMAND", at + 1))?;
+        let is_name = |name: &str| !slug(name).is_empty() && !name.trim().contains([' ', '\t']);
+        let pair = line.split_once(':').filter(|(name, it)| is_name(name) && !it.trim().is_empty());
+        let (name, command) = pair.ok_or(format!("line {} is not NAME: COMMAND", at + 1))?;
+        if processes.iter().any(|(other, _)| *other == slug(name)) {
+            return Err(format!("line {} repeats the name {}: rename one", at + 1, slug(name)));
+        }
         processes.push((slug(name), command.trim()));
     }
 
@@ -196,7 +211,7 @@ pub fn procfile(
         imported.add(vec![(app, table)]);
     }
 
-    if (project.read)("Dockerfile").is_none() {
+    if !(project.contains)("Dockerfile") {
         imported.notes.push("write a Dockerfile: ennead has no buildpacks".to_owned());
     }
     let note = "a Procfile names no add-ons or variables: add `database = \"NAME\"`, `cache = true` and `secrets = [...]` as needed";
@@ -211,7 +226,14 @@ mod tests {
     #[test]
     fn a_release_without_a_process_is_refused() {
         let (name, dir) = ("shop", Utf8Path::new("."));
-        let project = Project { name, dir, read: &|_| None, contains: &|_| true, spec: "" };
+        let project = Project {
+            name,
+            dir,
+            read: &|_| Ok(None),
+            contains: &|_| true,
+            spec: "",
+            apps: toml::Table::new(),
+        };
 
         let refusal = procfile("release: ./migrate\n", None, &project).unwrap_err();
         assert!(refusal.contains("`migrate`"), "{refusal}");
@@ -223,7 +245,14 @@ mod tests {
     #[test]
     fn web_gets_the_release_wherever_its_line_is() {
         let (name, dir) = ("shop", Utf8Path::new("."));
-        let project = Project { name, dir, read: &|_| None, contains: &|_| true, spec: "" };
+        let project = Project {
+            name,
+            dir,
+            read: &|_| Ok(None),
+            contains: &|_| true,
+            spec: "",
+            apps: toml::Table::new(),
+        };
 
         let text = "worker: ./work\nrelease: ./migrate\nweb: ./serve\n";
         let Imported { tables, notes, .. } = procfile(text, None, &project).unwrap();

@@ -14,6 +14,7 @@ pub mod environment;
 pub mod fake;
 pub mod files;
 pub mod host;
+pub mod input;
 pub mod lines;
 mod load;
 pub mod local;

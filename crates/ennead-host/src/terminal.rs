@@ -1,7 +1,7 @@
 //! Reads secrets from the operator: through a pipe, as a hidden line in the terminal, or with an
 //! editor.
 
-use std::io::{self, IsTerminal as _, Read as _};
+use std::io::{self, IsTerminal as _};
 
 use camino::Utf8Path;
 use nix::sys::termios::{LocalFlags, SetArg, Termios, tcgetattr, tcsetattr};
@@ -10,6 +10,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 
 use crate::host::HostError;
+use crate::input::{self, InputError};
 use crate::local;
 
 /// Maximum number of bytes read from standard input: far more than any password needs.
@@ -25,18 +26,10 @@ pub fn is_shown() -> bool {
     io::stdout().is_terminal()
 }
 
-/// Reads standard input to its end. A single line loses its line break, which `echo` adds. Several
-/// lines stay as they are: OpenSSH refuses a key without the last one.
-///
-/// # Errors
-/// If it cannot be read, is not UTF-8, or is longer than 64 KiB.
-pub fn read_piped() -> io::Result<SecretString> {
-    let mut text = String::new();
-    let read = io::stdin().lock().take(INPUT_BYTES_MAX + 1).read_to_string(&mut text)?;
-    if u64::try_from(read).unwrap_or(u64::MAX) > INPUT_BYTES_MAX {
-        return Err(io::Error::other("it is longer than 64 KiB"));
-    }
-    Ok(without_line_break(&text).to_owned().into())
+/// Reads a secret from standard input. A single line loses the line breaks after it, which `echo`
+/// and editors add. Several lines stay as they are: OpenSSH refuses a key without the last one.
+pub fn read_piped() -> Result<SecretString, InputError> {
+    Ok(without_line_break(&input::piped(INPUT_BYTES_MAX)?).to_owned().into())
 }
 
 /// Reads a line from the terminal without showing it; `None` if Ctrl-C was pressed. Ctrl-D on an
@@ -67,8 +60,8 @@ pub async fn read_hidden() -> io::Result<Option<SecretString>> {
 }
 
 fn without_line_break(text: &str) -> &str {
-    let line = text.strip_suffix('\n').unwrap_or(text);
-    if line.contains('\n') { text } else { line.strip_suffix('\r').unwrap_or(line) }
+    let line = text.trim_end_matches(['\r', '\n']);
+    if line.contains('\n') { text } else { line }
 }
 
 /// Disables the terminal's echo until it is dropped.

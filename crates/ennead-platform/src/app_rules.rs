@@ -102,12 +102,8 @@ fn read(project: &Utf8Path, path: &Utf8Path) -> Result<String, String> {
         return Err(format!("{link} is a link"));
     }
 
-    let bytes = files::read_start(&project.join(path), BYTES_MAX + 1);
-    let bytes = bytes.map_err(|error| ennead_terminal::error::chain(&error))?;
-    if bytes.len() as u64 > BYTES_MAX {
-        return Err(format!("it is larger than {} KiB", BYTES_MAX / 1024));
-    }
-    String::from_utf8(bytes).map_err(|_| "it is not UTF-8 text".to_owned())
+    let text = ennead_host::input::file(&project.join(path), BYTES_MAX);
+    Ok(text.map_err(|error| error.to_string())?.unwrap_or_default())
 }
 
 /// Returns all rules of a file as one group, so that Prometheus runs only one of their queries at a
@@ -120,7 +116,8 @@ fn group(
 ) -> Result<Value, String> {
     let options = serde_saphyr::options! { with_snippet: false };
     let file: RuleFile = serde_saphyr::from_str_with_options(text, options)
-        .map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?;
+        .map_err(|error| error.render_with_formatter(&serde_saphyr::UserMessageFormatter))
+        .map_err(|why| why.lines().next().unwrap_or_default().to_owned())?;
 
     let mut rules: Vec<Rule> = file.groups.into_iter().flat_map(|it| it.rules).collect();
     if rules.len() > COUNT_MAX {

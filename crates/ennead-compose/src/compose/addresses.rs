@@ -1,6 +1,9 @@
 //! Finds the host names of services in values, commands and files.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
+
+use serde_json::Value;
 
 use super::Compose;
 use super::long_form::{entries, text};
@@ -58,15 +61,49 @@ pub(super) fn hosts(text: &str) -> Vec<Host<'_>> {
     starts.filter_map(host).collect()
 }
 
+/// The position of the service behind each host name.
+pub(super) struct Hosts {
+    services: BTreeMap<String, usize>,
+    networks: Vec<String>,
+}
+
+impl Hosts {
+    pub(super) fn of(all: &[Service], whole: &Value) -> Self {
+        let mut services = BTreeMap::new();
+        for (at, service) in all.iter().enumerate().rev() {
+            services.extend(service.host_names().map(|name| (name.to_owned(), at)));
+        }
+        let links = all.iter().rev().flat_map(|service| service.list("links"));
+        let links = links.filter_map(|link| text(link).split_once(':'));
+        let aliases: Vec<_> = links
+            .filter_map(|(name, alias)| Some((alias.to_owned(), *services.get(name)?)))
+            .collect();
+        services.extend(aliases);
+
+        let networks = entries(&whole["networks"]).map(|(_, it)| text(&it["name"]).to_owned());
+        Self { services, networks: networks.collect() }
+    }
+}
+
 impl Compose<'_> {
     pub(super) fn called(&self, host: &str) -> Option<&Service> {
         // Compose also resolves SERVICE.NETWORK.
-        let mut networks = entries(&self.whole["networks"]).map(|(_, it)| text(&it["name"]));
+        let mut networks = self.hosts.networks.iter();
         let host = networks.find_map(|it| host.strip_suffix(it)?.strip_suffix('.')).unwrap_or(host);
+        self.services.get(*self.hosts.services.get(host)?)
+    }
 
-        let mut links = self.services.iter().flat_map(|service| service.list("links"));
-        let linked = links.find_map(|link| link.as_str()?.strip_suffix(host)?.strip_suffix(':'));
-        self.services.iter().find(|service| service.is_called(linked.unwrap_or(host)))
+    pub(super) fn position(&self, service: &Service) -> Option<usize> {
+        self.services.element_offset(service)
+    }
+
+    /// Returns the services that the variables of one lead to.
+    pub(super) fn named_by<'s>(&'s self, app: &'s Service) -> impl Iterator<Item = &'s Service> {
+        let named = app.found.named.get_or_init(|| {
+            let targets = app.environment.iter().flat_map(|(name, it)| self.targets(name, it));
+            targets.filter_map(|target| self.position(target)).collect()
+        });
+        named.iter().map(|at| &self.services[*at])
     }
 
     /// Returns the addresses of services in a text.
@@ -82,9 +119,7 @@ impl Compose<'_> {
 
     /// Returns whether one of an application's variables leads to a service.
     pub(super) fn names(&self, app: &Service, other: &Service) -> bool {
-        let mut targets =
-            app.environment.iter().flat_map(|(name, value)| self.targets(name, value));
-        targets.any(|target| target.name == other.name)
+        self.named_by(app).any(|target| target.name == other.name)
     }
 
     /// Returns whether a variable names a port that Compose published on its machine.

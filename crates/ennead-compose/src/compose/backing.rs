@@ -23,19 +23,29 @@ pub(super) struct Backing<'a> {
 impl<'a> Compose<'a> {
     /// Returns the server of a kind that an application uses, or the first of several.
     pub(super) fn backing(&'a self, app: &'a Service, kind: Kind) -> Option<Backing<'a>> {
+        let slot = match kind {
+            Kind::Database => 0,
+            Kind::Cache => 1,
+            Kind::Application | Kind::Proxy => return None,
+        };
         let used_by = |user: &'a Service| {
-            let named = user.environment.iter().flat_map(|(name, value)| self.targets(name, value));
-            let awaited = self.services.iter().filter(|other| user.depends_on(other));
-            named.chain(awaited).find(|other| other.kind() == kind)
+            *user.found.used[slot].get_or_init(|| {
+                let awaited = self.services.iter().filter(|other| user.depends_on(other));
+                self.position(self.named_by(user).chain(awaited).find(|it| it.kind() == kind)?)
+            })
         };
         let backing = |server| Backing { compose: self, app, server };
 
-        // A worker often depends only on the web service, and finds the servers by default names.
-        let mut alike = self.services.iter().filter(|it| it.is_active && it.has_image_of(app));
-        let server = used_by(app).or_else(|| alike.find_map(used_by));
-        let servers = self.services.iter().filter(|other| other.kind() == kind);
-        let has_login = |it: &Backing<'_>| it.knows_password() && !it.is_bystander();
-        server.map(backing).or_else(|| servers.map(backing).find(has_login))
+        let server = app.found.backing[slot].get_or_init(|| {
+            // A worker often depends only on the web service, and finds the servers by default
+            // names.
+            let mut alike = self.services.iter().filter(|it| it.is_active && it.has_image_of(app));
+            let servers = self.services.iter().filter(|other| other.kind() == kind);
+            let has_login = |it: &Backing<'_>| it.knows_password() && !it.is_bystander();
+            let server = used_by(app).or_else(|| alike.find_map(used_by));
+            server.or_else(|| self.position(servers.map(backing).find(has_login)?.server))
+        });
+        Some(backing(&self.services[(*server)?]))
     }
 }
 

@@ -106,7 +106,7 @@ impl Compose<'_> {
 
     /// Returns the text of a service's Dockerfile.
     pub(super) fn dockerfile(&self, service: &Service) -> Option<String> {
-        (self.project.read)(dockerfile_of(service)?.as_str())
+        self.project.text(dockerfile_of(service)?.as_str())
     }
 
     /// Returns whether a line that was made from these texts contains a secret, or a variable

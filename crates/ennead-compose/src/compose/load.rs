@@ -13,7 +13,9 @@ use crate::env_file::assignments;
 use crate::{Project, joined};
 
 /// Stops files that extend or include each other in a cycle.
-const READS_MAX: u32 = 200;
+const DEPTH_MAX: u32 = 32;
+/// Stops files that include each other many times over.
+const READS_MAX: u32 = 2000;
 
 pub(super) struct Loader<'a> {
     project: &'a Project<'a>,
@@ -41,18 +43,23 @@ impl<'a> Loader<'a> {
         files: &[Utf8PathBuf],
         dir: &Utf8Path,
         variables: &Variables,
+        depth: u32,
     ) -> Result<Value, String> {
-        let (mut whole, mut included) = (json!({}), json!({}));
+        let mut layers = Vec::new();
         for file in files {
-            let mut layer = self.layer(file, dir, variables)?;
+            layers.extend(self.layers(file, dir, variables)?);
+        }
+
+        let (mut whole, mut included) = (json!({}), json!({}));
+        for mut layer in layers {
             for include in items(&layer.value["include"]) {
-                merge(&mut included, self.include(include, dir, variables)?, "");
+                merge(&mut included, self.include(include, dir, variables, deeper(depth)?)?, "");
             }
 
             let names: Vec<String> =
                 entries(&layer.value["services"]).map(|(name, _)| name.clone()).collect();
             for name in names {
-                layer.value["services"][&name] = self.extended(&layer, &name, dir, variables)?;
+                layer.value["services"][&name] = self.extended(&layer, &name, dir, variables, 0)?;
             }
 
             layer.cleared.iter().for_each(|path| clear(&mut whole, path));
@@ -68,43 +75,25 @@ impl<'a> Loader<'a> {
         Ok(included)
     }
 
-    fn layer(
+    fn layers(
         &self,
         file: &Utf8Path,
         dir: &Utf8Path,
         variables: &Variables,
-    ) -> Result<Layer, String> {
-        self.count_read()?;
-        let text = (self.project.read)(file.as_str()).ok_or_else(|| {
+    ) -> Result<Vec<Layer>, String> {
+        if self.reads.replace(self.reads.get() + 1) >= READS_MAX {
+            return Err(format!("`extends` and `include` name more than {READS_MAX} files"));
+        }
+        let text = (self.project.read)(file.as_str())?.ok_or_else(|| {
             format!(
                 "{file} is not a file in the project's directory; `--directory` names a wider one"
             )
         })?;
-        let mut layer = yaml::read(&text).map_err(|why| format!("{file}: {why}"))?;
-        interpolate_tree(&mut layer.value, &[], variables)
-            .map_err(|why| format!("{file}: {why}"))?;
-
-        let services = layer.value.get_mut("services").and_then(Value::as_object_mut);
-        for (name, service) in services.into_iter().flatten() {
-            if service.is_null() {
-                *service = json!({});
-            } else if !service.is_object() {
-                return Err(format!("{file}: the service {name} must be a mapping"));
-            }
-            expand(service, dir);
+        let mut layers = yaml::read(&text).map_err(|why| format!("{file}: {why}"))?;
+        for layer in &mut layers {
+            prepare(&mut layer.value, dir, variables).map_err(|why| format!("{file}: {why}"))?;
         }
-
-        let configs = layer.value.get_mut("configs").and_then(Value::as_object_mut);
-        for path in configs.into_iter().flatten().filter_map(|(_, config)| config.get_mut("file")) {
-            *path = joined(dir, self::text(path)).as_str().into();
-        }
-        Ok(layer)
-    }
-
-    fn count_read(&self) -> Result<(), String> {
-        self.reads.set(self.reads.get() + 1);
-        let endless = "`extends` or `include` forms a cycle";
-        if self.reads.get() > READS_MAX { Err(endless.to_owned()) } else { Ok(()) }
+        Ok(layers)
     }
 
     /// Returns a service, merged into the one that it extends.
@@ -114,20 +103,25 @@ impl<'a> Loader<'a> {
         name: &str,
         dir: &Utf8Path,
         variables: &Variables,
+        depth: u32,
     ) -> Result<Value, String> {
         let service = layer.value["services"][name].as_object();
         let mut service =
             service.ok_or(format!("`extends` names {name}, which is not a service"))?.clone();
         let Some(extends) = service.remove("extends") else { return Ok(service.into()) };
 
-        self.count_read()?;
+        let depth = deeper(depth)?;
         let base_name = text(&extends["service"]);
         let mut base = if let Some(file) = extends["file"].as_str() {
             let file = joined(dir, file);
             let dir = file.parent().unwrap_or(dir);
-            self.extended(&self.layer(&file, dir, variables)?, base_name, dir, variables)?
+            let mut layers = self.layers(&file, dir, variables)?.into_iter();
+            let base = layers.rfind(|it| it.value["services"].get(base_name).is_some());
+            let base =
+                base.ok_or(format!("`extends` names {base_name}, which is not in {file}"))?;
+            self.extended(&base, base_name, dir, variables, depth)?
         } else {
-            self.extended(layer, base_name, dir, variables)?
+            self.extended(layer, base_name, dir, variables, depth)?
         };
 
         let here = ["services".to_owned(), name.to_owned()];
@@ -143,6 +137,7 @@ impl<'a> Loader<'a> {
         include: &Value,
         including_dir: &Utf8Path,
         variables: &Variables,
+        depth: u32,
     ) -> Result<Value, String> {
         let include = under("path", include);
         let paths = |key: &str| -> Vec<Utf8PathBuf> {
@@ -162,17 +157,17 @@ impl<'a> Loader<'a> {
             merged.extend(self.env_file(path.as_str(), variables, false)?.unwrap_or_default());
         }
         merged.extend(variables.clone());
-        self.load(&files, dir, &merged)
+        self.load(&files, dir, &merged, depth)
     }
 
-    /// Returns `None` if the file cannot be read.
+    /// Returns `None` if the file is not in the project.
     fn env_file(
         &self,
         path: &str,
         outer: &Variables,
         is_raw: bool,
     ) -> Result<Option<Variables>, String> {
-        let Some(text) = (self.project.read)(path) else { return Ok(None) };
+        let Some(text) = (self.project.read)(path)? else { return Ok(None) };
 
         let (mut defined, mut visible) = (Variables::new(), outer.clone());
         for line in assignments(&text).map_err(|why| format!("{path}: {why}"))? {
@@ -209,6 +204,33 @@ impl<'a> Loader<'a> {
         service["environment"] = environment;
         Ok(())
     }
+}
+
+fn deeper(depth: u32) -> Result<u32, String> {
+    let endless =
+        || format!("`extends` or `include` forms a cycle, or has over {DEPTH_MAX} levels");
+    (depth < DEPTH_MAX).then_some(depth + 1).ok_or_else(endless)
+}
+
+/// Fills in the variables of a document, and brings it into the long form.
+fn prepare(document: &mut Value, dir: &Utf8Path, variables: &Variables) -> Result<(), String> {
+    interpolate_tree(document, &[], variables)?;
+
+    let services = document.get_mut("services").and_then(Value::as_object_mut);
+    for (name, service) in services.into_iter().flatten() {
+        if service.is_null() {
+            *service = json!({});
+        } else if !service.is_object() {
+            return Err(format!("the service {name} must be a mapping"));
+        }
+        expand(service, dir);
+    }
+
+    let configs = document.get_mut("configs").and_then(Value::as_object_mut);
+    for path in configs.into_iter().flatten().filter_map(|(_, config)| config.get_mut("file")) {
+        *path = joined(dir, text(path)).as_str().into();
+    }
+    Ok(())
 }
 
 /// Returns the value of a variable that is named without one.

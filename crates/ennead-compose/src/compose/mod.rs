@@ -31,10 +31,11 @@ use camino::Utf8PathBuf;
 use serde::Deserialize as _;
 use serde_json::Value;
 
+use self::addresses::Hosts;
 use self::load::Loader;
 use self::long_form::{entries, items};
 use self::one_off::only_sets_owners;
-use self::service::{Kind, Service};
+use self::service::{Found, Kind, Service};
 use self::template::{Text, Variables};
 use crate::{Imported, Project, Table};
 
@@ -61,6 +62,7 @@ const IMPOSSIBLE: &[(&[&str], &str)] = &[
     (&["privileged", "cap_add", "devices", "sysctls", "pid"], "it gets no access to the server"),
     (&["network_mode"], "it has a network of its own, and reaches other applications by name"),
 ];
+const SERVICES_MAX: usize = 1000;
 const HANDLED_IN_BUILD: &[&str] = &["context", "dockerfile", "target", "args"];
 
 struct Compose<'a> {
@@ -68,6 +70,7 @@ struct Compose<'a> {
     files: &'a [Utf8PathBuf],
     public: &'a BTreeMap<String, String>,
     services: Vec<Service>,
+    hosts: Hosts,
     whole: Value,
 }
 
@@ -89,7 +92,7 @@ pub fn compose(
 ) -> Result<Imported, String> {
     let loader = Loader::new(project);
     let variables = loader.variables()?;
-    let whole = loader.load(files, ".".into(), &variables)?;
+    let whole = loader.load(files, ".".into(), &variables, 0)?;
 
     let profiles = variables.get("COMPOSE_PROFILES").map_or_default(Text::plain);
     let service = |(name, keys): (&String, &Value)| {
@@ -104,20 +107,15 @@ pub fn compose(
             is_active,
             ends: false,
             is_proxy: false,
+            found: Found::default(),
         }
     };
-    let services = entries(&whole["services"]).map(service).collect();
-    let mut compose = Compose { project, files, public, services, whole };
+    let services: Vec<Service> = entries(&whole["services"]).map(service).collect();
+    let hosts = Hosts::of(&services, &whole);
+    let mut compose = Compose { project, files, public, services, hosts, whole };
+    compose.require_services()?;
     compose.link();
-
-    if let Some(name) = public.keys().find(|name| !compose.apps().any(|app| app.name == **name)) {
-        let apps: Vec<&str> = compose.apps().map(|app| app.name.as_str()).collect();
-        let apps = apps.join(", ");
-        return Err(format!("--public names {name}, but the applications are: {apps}"));
-    }
-    if compose.apps().next().is_none() {
-        return Err("no service becomes an application: the files have only databases, caches, proxies or inactive services".to_owned());
-    }
+    compose.require_apps()?;
 
     let (mut imported, mut tables) = (Imported::default(), Vec::new());
     for service in &compose.services {
@@ -140,6 +138,48 @@ pub fn compose(
 impl Compose<'_> {
     fn apps(&self) -> impl Iterator<Item = &Service> {
         self.services.iter().filter(|service| service.is_app())
+    }
+
+    fn require_services(&self) -> Result<(), String> {
+        let file = self.files.first().map_or("", |file| file.as_str());
+        match self.services.len() {
+            0 if entries(&self.whole).next().is_none() => Err(format!("{file} is empty")),
+            0 => Err(format!("{file} has no `services`: the services belong below that key")),
+            count if count > SERVICES_MAX => {
+                Err(format!("the project has {count} services, and the limit is {SERVICES_MAX}"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    fn require_apps(&self) -> Result<(), String> {
+        let mut names = BTreeMap::new();
+        for app in self.apps() {
+            let name = self.project.prefixed(&app.name);
+            if let Some(other) = names.insert(name.clone(), &app.name) {
+                return Err(format!("{other} and {} would both be {name}: rename one", app.name));
+            }
+        }
+
+        let is_wanted = |it: &&Service| names.is_empty() || self.public.contains_key(&it.name);
+        let mut proxies = self.services.iter().filter(|it| it.kind() == Kind::Proxy);
+        if let Some(proxy) = proxies.find(is_wanted) {
+            return Err(format!(
+                "{} was taken for a proxy, and the platform has its own: publish the service \
+                 behind it. If it serves files, copy them into an image with a Dockerfile, and \
+                 replace its `image` with `build`",
+                proxy.name
+            ));
+        }
+        if names.is_empty() {
+            return Err("no service becomes an application: the files have only databases, caches or inactive services".to_owned());
+        }
+        if let Some(name) = self.public.keys().find(|name| !names.values().any(|it| it == name)) {
+            let apps: Vec<&str> = self.apps().map(|app| app.name.as_str()).collect();
+            let apps = apps.join(", ");
+            return Err(format!("--public names {name}, but the applications are: {apps}"));
+        }
+        Ok(())
     }
 
     fn fate(&self, service: &Service) -> Fate {
@@ -255,26 +295,33 @@ impl Compose<'_> {
     /// get no table. Questions about the latter go into the table of the most closely related
     /// application.
     fn ask_about_others(&self, app: &Service, table: &mut Table) {
+        // A name in its command has a question of its own.
+        let in_command = self.addresses(&app.words().join(" "));
         for other in &self.services {
+            let name = &other.name;
+            let fate = self.fate(other);
+            if let Fate::Application = fate {
+                let is_unnamed = app.depends_on(other)
+                    && !self.names(app, other)
+                    && !in_command.iter().any(|address| address.service.name == other.name);
+                // A worker only waits for the web service, but a web service may pass requests on.
+                let may_call = || {
+                    !app.has_image_of(other)
+                        || self.public.contains_key(&app.name) && self.port(other).is_some()
+                };
+                if is_unnamed && may_call() {
+                    table.ask(format!("it depends on {name}, but no variable leads there: if the program knows that name, change it: {}", self.whereabouts(other)));
+                }
+                continue;
+            }
+
             let closest = self.apps().find(|it| it.has_image_of(other) || it.depends_on(other));
             let is_behind =
                 |it: &&Service| other.kind() == Kind::Proxy && self.public.contains_key(&it.name);
             let closest = closest.or_else(|| self.apps().find(is_behind));
             let closest = closest.or_else(|| self.apps().next());
-            let (name, lost) = (&other.name, servers::lost_settings(other));
-
-            // A name in its command has a question of its own.
-            let in_command = self.addresses(&app.words().join(" "));
-            let is_unnamed = app.depends_on(other)
-                && !self.names(app, other)
-                && !in_command.iter().any(|address| address.service.name == other.name);
-            // A worker only waits for the web service, but a web service may pass requests on.
-            let may_call = !app.has_image_of(other)
-                || self.public.contains_key(&app.name) && self.port(other).is_some();
-            match self.fate(other) {
-                Fate::Application if is_unnamed && may_call => {
-                    table.ask(format!("it depends on {name}, but no variable leads there: if the program knows that name, change it: {}", self.whereabouts(other)));
-                }
+            let lost = servers::lost_settings(other);
+            match fate {
                 _ if closest.is_none_or(|closest| closest.name != app.name) => {}
                 Fate::LeftOut(why) => {
                     table.ask(format!("the service {name} is left out, because {why}"));

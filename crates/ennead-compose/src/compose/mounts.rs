@@ -188,7 +188,7 @@ impl Compose<'_> {
     /// Adds a mounted file to `files`, or a question about it. Returns false if `source` is not a
     /// text file of the project.
     fn add_file(&self, source: &str, target: &str, table: &mut Table) -> bool {
-        let content = (self.project.read)(source).filter(|content| content.len() <= FILE_BYTES_MAX);
+        let content = self.project.text(source).filter(|content| content.len() <= FILE_BYTES_MAX);
         let Some(content) = content else { return false };
 
         let path = self.project.source(source);

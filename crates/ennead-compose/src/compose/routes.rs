@@ -43,7 +43,7 @@ impl Compose<'_> {
         let mut found = Vec::new();
         for proxy in self.services.iter().filter(|it| it.is_active && it.kind() == Kind::Proxy) {
             let mounts = proxy.list("volumes").iter().filter(|mount| mount["type"] == "bind");
-            let files = mounts.filter_map(|mount| (self.project.read)(text(&mount["source"])));
+            let files = mounts.filter_map(|mount| self.project.text(text(&mount["source"])));
             for content in proxy.environment.values().map(Text::plain).chain(files) {
                 let lines = content.lines().filter(|line| line.len() < 2000);
                 let addresses = lines.flat_map(|line| self.addresses(line));
@@ -67,7 +67,7 @@ impl Compose<'_> {
                 let mut addresses = self.addresses(&value.plain());
                 addresses.retain(|address| address.service.name == service.name);
                 ports.extend(addresses.iter().filter_map(|address| address.port));
-                if service.is_called(&value.plain()) {
+                if service.host_names().any(|host| host == value.plain()) {
                     let beside = app.environment.iter().filter(|(it, _)| is_port_of(it, name));
                     ports.extend(beside.filter_map(|(_, port)| number(&port.plain())));
                 }

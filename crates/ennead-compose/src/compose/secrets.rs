@@ -121,7 +121,7 @@ impl Compose<'_> {
     pub(super) fn files_of(&self, service: &Service) -> Vec<String> {
         let paths = service.list("env_file").iter().map(|file| text(&file["path"]));
         let paths = paths.chain(self.files.iter().map(|file| file.as_str())).chain([".env"]);
-        paths.filter_map(self.project.read).collect()
+        paths.filter_map(|path| self.project.text(path)).collect()
     }
 
     /// Asks for the secrets for which the project shows that a random value may not do.

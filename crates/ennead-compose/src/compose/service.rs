@@ -1,5 +1,7 @@
 //! A service of a Compose project, in the long form.
 
+use std::cell::OnceCell;
+
 use serde::Deserialize as _;
 use serde_json::Value;
 
@@ -25,6 +27,18 @@ pub(super) struct Service {
     pub(super) ends: bool,
     /// Whether it acts as a proxy, whatever its image is.
     pub(super) is_proxy: bool,
+    pub(super) found: Found,
+}
+
+/// What was found out about a service, by the positions of others. It is asked for again and again.
+#[derive(Default)]
+pub(super) struct Found {
+    /// The services that its variables lead to.
+    pub(super) named: OnceCell<Vec<usize>>,
+    /// The database and the cache that it names or waits for.
+    pub(super) used: [OnceCell<Option<usize>>; 2],
+    /// The database and the cache that it gets.
+    pub(super) backing: [OnceCell<Option<usize>>; 2],
 }
 
 impl Service {
@@ -96,13 +110,13 @@ impl Service {
         items(&self.keys[key])
     }
 
-    /// Returns whether other services reach it by this host name.
-    pub(super) fn is_called(&self, host: &str) -> bool {
+    /// Returns the host names by which other services reach it.
+    pub(super) fn host_names(&self) -> impl Iterator<Item = &str> {
         let aliases = entries(&self.keys["networks"]).flat_map(|(_, net)| items(&net["aliases"]));
         // A `hostname` with dots is usually the public one.
         let hostname = self.list("hostname").iter().filter(|name| !text(name).contains('.'));
-        let mut names = self.list("container_name").iter().chain(hostname).chain(aliases);
-        self.name == host || names.any(|name| name == host)
+        let names = self.list("container_name").iter().chain(hostname).chain(aliases);
+        names.filter_map(Value::as_str).chain([self.name.as_str()])
     }
 
     pub(super) fn variable(&self, name: &str) -> Option<String> {
@@ -130,7 +144,7 @@ impl Service {
             let (host, port) = address.split_once(':').unwrap_or((address, "80"));
 
             let is_own = ["localhost", "127.0.0.1", "0.0.0.0"].contains(&host)
-                || word.starts_with("http://") && self.is_called(host);
+                || word.starts_with("http://") && self.host_names().any(|name| name == host);
             Some((port.parse().ok().filter(|_| is_own && !path.contains('$'))?, format!("/{path}")))
         })
     }

@@ -27,8 +27,14 @@ fn import_file(file: &str) -> Outcome {
         "built/.env" => Some("DOMAIN=localhost".to_owned()),
         _ => None,
     };
-    let project =
-        Project { name: "s", dir: ".".into(), read: &read, contains: &|_| false, spec: "" };
+    let project = Project {
+        name: "s",
+        dir: ".".into(),
+        read: &|path| Ok(read(path)),
+        contains: &|_| false,
+        spec: "",
+        apps: toml::Table::new(),
+    };
     let public = [("web".to_owned(), HOST.to_owned())].into();
     let imported = super::compose(&["compose.yaml".into()], &public, &project).unwrap();
     let (text, notes) = (imported.tables, imported.notes.join("\n"));
@@ -513,13 +519,10 @@ fn a_service_is_also_known_with_the_name_of_its_network() {
 }
 
 #[test]
-fn a_key_that_reads_as_a_huge_number_is_neither_changed_nor_shown() {
+fn a_key_that_reads_as_a_huge_number_keeps_its_spelling() {
     let keys =
         ["108204268033311374519", "-108204268033311374519", "0xdeadbeefdeadbeef00", "12e4567"];
     for key in keys {
-        let error = super::yaml::read(&format!("a: b\nKEY: {key}")).err().unwrap();
-        assert!(error.contains("put quotes around it at line 2"), "{error}");
-        assert!(!error.contains(key), "{error}");
-        assert_eq!(super::yaml::read(&format!("KEY: '{key}'")).unwrap().value["KEY"], key);
+        assert_eq!(super::yaml::read(&format!("a: b\nKEY: {key}")).unwrap()[0].value["KEY"], key);
     }
 }

@@ -90,7 +90,7 @@ impl Compose<'_> {
     pub(super) fn ask_about_copied_settings(&self, service: &Service, table: &mut Table) {
         let Some(dockerfile) = self.dockerfile(service) else { return };
         let context = service.keys["build"]["context"].as_str().unwrap_or(".");
-        let read = |name| (self.project.read)(joined(context.into(), name).as_str());
+        let read = |name| self.project.text(joined(context.into(), name).as_str());
 
         let copies_all = |line: &str| {
             let mut words = line.split_whitespace().filter(|word| !word.starts_with("--"));

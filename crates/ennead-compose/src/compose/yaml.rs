@@ -1,20 +1,33 @@
 //! Reads YAML with Compose's tags `!reset` and `!override`, and merges files by its rules.
 
-use serde::de::{Deserialize, Deserializer, Error, MapAccess, SeqAccess, Visitor};
+use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::{Map, Value, json};
-use serde_saphyr::{NonFiniteFloatPolicy, Tagged};
+use serde_saphyr::{NonFiniteFloatPolicy, Spanned, Tagged, UserMessageFormatter};
 
-/// One file.
+/// One document of a file.
 pub(super) struct Layer {
     pub(super) value: Value,
     /// The paths of keys whose values from earlier files are discarded.
     pub(super) cleared: Vec<Vec<String>>,
 }
 
-/// A value whose tags are maps with one key: `{ "!reset": VALUE }`.
+/// A value whose tags are maps with one key: `{ "!reset": VALUE }`. A number is such a map too,
+/// with its place in the text: the parser has lost the spelling of `01067` and `1.10`.
 struct Node(Value);
 
+const NUMBER: &str = "!number";
+
 impl<'de> Deserialize<'de> for Node {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let Spanned { value: Parsed(value), defined, .. } = Spanned::deserialize(deserializer)?;
+        let place = || [defined.span().byte_offset(), defined.span().byte_len()];
+        Ok(Self(if value.is_number() { json!({ NUMBER: place() }) } else { value }))
+    }
+}
+
+struct Parsed(Value);
+
+impl<'de> Deserialize<'de> for Parsed {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         deserializer.deserialize_any(NodeVisitor).map(Self)
     }
@@ -22,15 +35,10 @@ impl<'de> Deserialize<'de> for Node {
 
 struct NodeVisitor;
 
-/// Such a number is really a key or a hash, like `123e4567`, and the parser has lost its spelling.
-/// The parser appends the line.
-const TOO_LARGE: &str = "a value reads as a number that is too large; put quotes around it";
-
-/// Compose reads numbers and booleans as text, or accepts text for them.
-macro_rules! as_text {
+macro_rules! as_number {
     ($($method:ident: $type:ty),*) => {
-        $(fn $method<E>(self, value: $type) -> Result<Value, E> {
-            Ok(value.to_string().into())
+        $(fn $method<E>(self, _: $type) -> Result<Value, E> {
+            Ok(0.into())
         })*
     };
 }
@@ -38,18 +46,15 @@ macro_rules! as_text {
 impl<'de> Visitor<'de> for NodeVisitor {
     type Value = Value;
 
-    as_text!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_str: &str);
+    as_number!(visit_i64: i64, visit_u64: u64, visit_i128: i128, visit_u128: u128, visit_f64: f64);
 
-    fn visit_f64<E: Error>(self, value: f64) -> Result<Value, E> {
-        if value.is_finite() { Ok(value.to_string().into()) } else { Err(E::custom(TOO_LARGE)) }
+    /// Compose reads booleans as text, or accepts text for them.
+    fn visit_bool<E>(self, value: bool) -> Result<Value, E> {
+        Ok(value.to_string().into())
     }
 
-    fn visit_i128<E: Error>(self, _: i128) -> Result<Value, E> {
-        Err(E::custom(TOO_LARGE))
-    }
-
-    fn visit_u128<E: Error>(self, _: u128) -> Result<Value, E> {
-        Err(E::custom(TOO_LARGE))
+    fn visit_str<E>(self, value: &str) -> Result<Value, E> {
+        Ok(value.into())
     }
 
     fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -82,23 +87,49 @@ impl<'de> Visitor<'de> for NodeVisitor {
     }
 }
 
-/// Reads a file. Its scalars are all text or null. The error quotes no line, because it may be
-/// secret.
-pub(super) fn read(text: &str) -> Result<Layer, String> {
+/// Reads the documents of a file. Their scalars are all text or null. The error quotes no line,
+/// because it may be secret.
+pub(super) fn read(text: &str) -> Result<Vec<Layer>, String> {
+    // Web pages indent with these. To YAML they begin a name, which moves its line up a level.
+    if let Some(at) = text.lines().position(|it| it.trim_start_matches(' ').starts_with('\u{a0}')) {
+        return Err(format!("line {} is indented with a no-break space: use spaces", at + 1));
+    }
+
     let options = serde_saphyr::options! {
         strict_booleans: true,
         with_snippet: false,
         non_finite_float_policy: NonFiniteFloatPolicy::PassThrough,
+        // The limits of depth and size remain. Many services often share a few anchors.
+        budget: serde_saphyr::budget! { enforce_alias_anchor_ratio: false },
     };
-    let Node(mut value) = serde_saphyr::from_str_with_options(text, options)
-        .map_err(|error| error.to_string().lines().next().unwrap_or_default().to_owned())?;
+    let documents: Vec<Node> = serde_saphyr::from_str_multiple_with_options(text, options)
+        .map_err(|error| {
+            let why = error.render_with_formatter(&UserMessageFormatter);
+            why.lines().next().unwrap_or_default().to_owned()
+        })?;
 
-    let mut cleared = Vec::new();
-    untag(&mut value, &[], &mut cleared);
-    if value.is_object() {
-        Ok(Layer { value, cleared })
-    } else {
-        Err("it must be a mapping".to_owned())
+    let mut layers = Vec::new();
+    for Node(mut value) in documents.into_iter().filter(|document| !document.0.is_null()) {
+        let mut cleared = Vec::new();
+        spell(&mut value, text);
+        untag(&mut value, &[], &mut cleared);
+        if !value.is_object() {
+            return Err("it must have keys such as `services:`".to_owned());
+        }
+        layers.push(Layer { value, cleared });
+    }
+    Ok(layers)
+}
+
+/// Replaces each number with its text.
+fn spell(value: &mut Value, text: &str) {
+    if let Ok([start, length]) = <[usize; 2]>::deserialize(&value[NUMBER]) {
+        *value = text.get(start..start + length).into();
+    }
+    match value {
+        Value::Array(items) => items.iter_mut().for_each(|item| spell(item, text)),
+        Value::Object(map) => map.values_mut().for_each(|item| spell(item, text)),
+        _ => {}
     }
 }
 

@@ -36,13 +36,15 @@ pub fn parse_requests(text: &str) -> Result<Vec<Request>, String> {
             continue;
         }
 
-        let mut words = line.splitn(3, ' ');
-        let method = words.next().and_then(|word| METHODS.into_iter().find(|it| it == word));
-        let path = words.next().filter(|path| path.starts_with('/'));
-        let (Some(method), Some(path)) = (method, path) else {
+        let (method, rest) = first_word(line);
+        let (path, body) = first_word(rest);
+        let method = METHODS.into_iter().find(|it| it == method);
+        let Some(method) = method.filter(|_| path.starts_with('/')) else {
             return Err(format!("line {number} is not like `GET /path` or `POST /path BODY`"));
         };
-        let body = words.next().unwrap_or_default().to_owned();
+        // People copy these lines from logs.
+        let (version, rest) = first_word(body);
+        let body = if version.starts_with("HTTP/") { rest } else { body }.to_owned();
         if !body.is_empty() && method.is_safe() {
             return Err(format!("line {number} has a space in its path: write it as %20"));
         }
@@ -52,13 +54,20 @@ pub fn parse_requests(text: &str) -> Result<Vec<Request>, String> {
     if requests.is_empty() { Err("it has no request".to_owned()) } else { Ok(requests) }
 }
 
-/// Parses lines of the form `Name: value`. An empty line begins the headers of another user. An
-/// error never quotes the text, which is secret.
+fn first_word(text: &str) -> (&str, &str) {
+    let (word, rest) = text.split_once([' ', '\t']).unwrap_or((text, ""));
+    (word, rest.trim_start())
+}
+
+/// Parses lines of the form `Name: value`, and skips comments. An empty line begins the headers of
+/// another user. An error never quotes the text, which is secret.
 pub fn parse_users(text: &str) -> Result<Vec<HeaderMap>, String> {
     let (mut users, mut headers) = (Vec::new(), HeaderMap::new());
     for (number, line) in (1..).zip(text.lines().map(str::trim)) {
         if line.is_empty() {
             users.push(std::mem::take(&mut headers));
+        }
+        if line.is_empty() || line.starts_with('#') {
             continue;
         }
 
@@ -84,7 +93,8 @@ mod tests {
     #[test]
     fn a_mix_has_reads_and_writes() {
         let mix =
-            parse_requests("# Pages\nGET /a?b=c\n\nPOST /notes {\"text\": \"a b\"}\r\n").unwrap();
+            parse_requests("# Pages\nGET  /a?b=c HTTP/1.1\n\nPOST\t/notes {\"text\": \"a b\"}\r\n")
+                .unwrap();
         let write = Request {
             method: Method::POST,
             path: "/notes".into(),
@@ -99,7 +109,8 @@ mod tests {
 
     #[test]
     fn users_are_paragraphs_and_no_error_shows_a_cookie() {
-        let users = parse_users("Cookie: s=a:b\nX-Team: 1\n\n\nCookie: s=c\n").unwrap();
+        let users =
+            parse_users("#anna: manager\nCookie: s=a:b\nX-Team: 1\n\n\nCookie: s=c\n").unwrap();
         assert_eq!((users.len(), users[0].len()), (2, 2));
         assert_eq!(users[0]["cookie"], "s=a:b");
         assert!(!format!("{users:?}").contains("s=c"));

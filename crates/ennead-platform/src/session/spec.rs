@@ -2,7 +2,7 @@
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_hcloud::{Client, RetryPolicy};
-use ennead_host::{Run, environment, files};
+use ennead_host::{Run, environment, input};
 use ennead_model::{Finding, Severity, sha256_hex};
 use ennead_planner::check::{check, has_errors, must_stop_any_command};
 use ennead_spec::{CloudSpec, Project, Spec, TokenSource, parse_spec_with};
@@ -25,7 +25,7 @@ pub struct Checked {
 
 /// Reads and checks a spec.
 pub fn check_spec(path: &Utf8Path) -> Result<Checked, CommandError> {
-    let text = files::read_text(path).or_exit(Exit::Usage)?.ok_or_else(|| {
+    let text = input::settings(path).or_exit(Exit::Usage)?.ok_or_else(|| {
         CommandError::usage(format!("there is no spec at {path}")).hint(format!(
             "write one with `ennead --spec {path} init`, or name another with --spec"
         ))
@@ -184,12 +184,14 @@ fn token_at(
 }
 
 fn read_word(path: &Utf8Path) -> Result<Option<String>, CommandError> {
-    let text = files::read_text(path).or_exit(Exit::Usage)?;
+    let text = input::settings(path).or_exit(Exit::Usage)?;
     Ok(text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty()))
 }
 
 #[cfg(test)]
 mod tests {
+    use ennead_host::files;
+
     use secrecy::ExposeSecret as _;
 
     use super::*;

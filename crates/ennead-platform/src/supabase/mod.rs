@@ -159,7 +159,7 @@ async fn run_as_owner(
 ) -> Result<String, CommandError> {
     let options =
         ["--no-psqlrc", "--quiet", "--tuples-only", "--no-align", "--set=ON_ERROR_STOP=1"];
-    let psql = interactive_psql(&(&database()).into(), Some(role)).args(options);
+    let psql = interactive_psql(&(&database()).into(), Some(role), None).args(options);
     session.run_on(primary, psql.stdin(script)).await
 }
 

@@ -63,7 +63,7 @@ impl Project {
                 paths.extend(names.iter().rev().map(|name| path.join(name)));
             }
             if matches!(path.extension(), Some("ts" | "tsx" | "js" | "jsx" | "mjs"))
-                && let Ok(Some(text)) = files::read_text(&full)
+                && let Ok(Some(text)) = ennead_host::input::settings(&full)
                 && let Some(index) = text.lines().position(|line| line.contains("Supabase.ai."))
             {
                 let place = format!("{}:{}", path.as_str().escape_debug(), index + 1);
@@ -107,7 +107,9 @@ impl Project {
         }
 
         let path = dir.join("config.toml");
-        let text = files::read_text(&path).map_err(|error| error.to_string())?.unwrap_or_default();
+        let text = ennead_host::input::settings(&path)
+            .map_err(|error| error.to_string())?
+            .unwrap_or_default();
         let config = text.parse().map_err(|error: toml::de::Error| {
             let before = text.get(..error.span().unwrap_or(0..0).start).unwrap_or_default();
             format!("{path}:{}: {}", before.split('\n').count(), error.message())

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_compose::Project;
 use ennead_deploy::credentials::Credentials;
-use ennead_host::files;
+use ennead_host::input;
 use ennead_platform::Global;
 
 use crate::cli::apps::ImportArgs;
@@ -26,7 +26,7 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
     let (base, spec_dir) = (dir_of(&paths[0])?, dir_of(&global.spec)?);
     let root = args.dir.as_deref().map_or(Ok(base.clone()), real)?;
 
-    let spec = files::read_text(&global.spec).or_exit(Exit::Usage)?.unwrap_or_default();
+    let spec = input::settings(&global.spec).or_exit(Exit::Usage)?.unwrap_or_default();
     let parsed = ennead_spec::parse_spec(&spec, ennead_model::Catalogue::embedded()).spec;
     let credentials = Credentials::of(parsed.as_ref().map(|spec| &spec.cloud), &spec_dir);
 
@@ -37,7 +37,10 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
             .ok()
             .filter(|real| real.starts_with(&root) && !credentials.include(real))
     };
-    let read = |path: &str| files::read_text(&inside(path).filter(|real| real.is_file())?).ok()?;
+    let read = |path: &str| match inside(path).filter(|real| real.is_file()) {
+        Some(real) => input::settings(&real).map_err(|error| error.to_string()),
+        None => Ok(None),
+    };
 
     let name = project_name(args, &root)?;
     let project = Project {
@@ -46,6 +49,7 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
         read: &read,
         contains: &|path| inside(path).is_some(),
         spec: &spec,
+        apps: ennead_compose::apps_of(&spec),
     };
 
     let public = args.public.iter().map(|choice| choice.split_once('=').unwrap_or((choice, "/")));
@@ -54,8 +58,9 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
     let relative = |path: &Utf8PathBuf| path.strip_prefix(&base).unwrap_or(path).to_owned();
     let paths: Vec<Utf8PathBuf> = paths.iter().map(relative).collect();
 
-    let imported = if paths[0].as_str().starts_with("Procfile") {
+    let imported = if paths[0].as_str().to_lowercase().starts_with("procfile") {
         let text = read(paths[0].as_str())
+            .map_err(CommandError::usage)?
             .ok_or_else(|| CommandError::usage(format!("{} cannot be read", paths[0])))?;
         ennead_compose::procfile(&text, public.get("web").map(String::as_str), &project)
     } else {

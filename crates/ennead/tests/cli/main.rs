@@ -6,6 +6,7 @@ mod check;
 mod general;
 mod grammar;
 mod import;
+mod inputs;
 mod monitoring;
 mod people;
 mod trust;

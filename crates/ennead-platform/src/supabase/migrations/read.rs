@@ -1,7 +1,7 @@
 //! Reads a project's migrations and its baseline.
 
 use camino::Utf8Path;
-use ennead_host::files;
+use ennead_host::{files, input};
 use ennead_model::Finding;
 use ennead_spec::Spec;
 
@@ -39,7 +39,10 @@ impl Migrations {
         for file in names {
             if version(&file).is_some() {
                 all.files.push(read_file(beside_spec, &directory.join(file))?);
-            } else if Utf8Path::new(&file).extension() == Some("sql") {
+            } else if Utf8Path::new(&file)
+                .extension()
+                .is_some_and(|it| it.eq_ignore_ascii_case("sql"))
+            {
                 all.skipped.push(file);
             }
         }
@@ -90,7 +93,8 @@ fn read_file(beside_spec: &Utf8Path, path: &Utf8Path) -> Result<Migration, Findi
             .hint("put the file itself there, or name the real directory in `project`"));
     }
 
-    let text = files::read_text(&beside_spec.join(path)).map_err(|it| refuse(it.to_string()))?;
+    let text = input::file(&beside_spec.join(path), input::SQL_MAX);
+    let text = text.map_err(|it| refuse(it.to_string()))?;
     let file = path.file_name().unwrap_or_default().to_owned();
     Ok(Migration { file, text: text.unwrap_or_default(), replaces: Vec::new() })
 }

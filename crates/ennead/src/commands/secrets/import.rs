@@ -1,12 +1,11 @@
 //! `ennead secret import`: sets the secrets of an application from an `.env` file.
 
-use ennead_compose::{read_env, shared_secret};
+use ennead_compose::{Assignment, read_env, shared_secret};
 use ennead_deploy::find;
-use ennead_host::{clock, terminal};
+use ennead_host::{clock, input, terminal};
 use ennead_model::AppName;
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, check_spec};
-use secrecy::ExposeSecret as _;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
@@ -25,21 +24,32 @@ pub(super) fn run(
         return Err(CommandError::usage("the file must come on standard input").hint(usage));
     }
 
-    let text = terminal::read_piped().or_exit(Exit::Usage)?;
-    let variables = read_env(text.expose_secret())
-        .map_err(|why| CommandError::usage(why).hint("nothing was changed"))?;
+    let text = input::piped(input::SETTINGS_MAX).or_exit(Exit::Usage)?;
+    let refuse = |why| CommandError::usage(why).hint("nothing was changed");
+    let variables = read_env(&text).map_err(refuse)?;
 
     let secret_of = |variable: &str| {
         let is_own = app.all_secrets().any(|it| it == variable);
         is_own.then(|| app.secret_name(variable)).or_else(|| shared_secret(app, variable))
     };
+    for (_, line) in variables.iter().filter(|(variable, _)| secret_of(variable).is_some()) {
+        if let Some(other) = line.references().find(|it| variables.contains_key(*it)) {
+            return Err(refuse(format!(
+                "line {} refers to {other}, which is not filled in: write the value out, or put \
+                 it into single quotes if it really has a $",
+                line.number
+            )));
+        }
+    }
+
     let (mut set, mut skipped, mut empty) = (Vec::new(), Vec::new(), Vec::new());
     vault.change(|vault, _| {
-        for (variable, value) in &variables {
+        for (variable, Assignment { value, .. }) in &variables {
             match secret_of(variable) {
                 Some(secret) if value.trim().is_empty() => empty.push((variable.as_str(), secret)),
                 Some(secret) => {
                     vault.set_secret(&secret, &value.clone().into(), clock::now())?;
+                    super::warn_of_strays(variable, value);
                     set.push(variable.as_str());
                 }
                 None => skipped.push(variable.as_str()),
@@ -65,7 +75,7 @@ pub(super) fn run(
         ));
     }
 
-    let is_in_file = |name: &&str| variables.iter().any(|(variable, _)| variable == name);
+    let is_in_file = |name: &&str| variables.contains_key(*name);
     let missing: Vec<&str> =
         app.all_secrets().map(String::as_str).filter(|it| !is_in_file(it)).collect();
     if !missing.is_empty() {

@@ -120,6 +120,7 @@ async fn set(vault: &mut OperatorVault, name: &str, empty: bool) -> Result<(), C
 
     if !empty {
         refuse_empty(name, value.expose_secret())?;
+        warn_of_strays(name, value.expose_secret());
     }
 
     let changed = vault.change(|vault, _| vault.set_secret(name, &value, clock::now()))?;
@@ -185,7 +186,7 @@ async fn edit_text(text: &SecretString) -> Result<SecretString, CommandError> {
             .hint("nothing was changed; set $EDITOR to use another one"));
     }
 
-    let edited = files::read_text(&path).or_exit(Exit::Usage)?.ok_or_else(|| {
+    let edited = ennead_host::input::settings(&path).or_exit(Exit::Usage)?.ok_or_else(|| {
         CommandError::usage("the editor left no file").hint("nothing was changed")
     })?;
     Ok(edited.into())
@@ -204,6 +205,22 @@ fn refuse_empty(name: &str, value: &str) -> Result<(), CommandError> {
     }
     Err(CommandError::usage(format!("the value for {name} is empty, so nothing was changed"))
         .hint(format!("if it should be empty, run `ennead secret set {name} --empty`")))
+}
+
+/// Shells and word processors add such characters, and nobody sees the value again.
+fn warn_of_strays(name: &str, value: &str) {
+    let what = if value.contains(['\u{a0}', '\u{200b}', '\u{feff}']) {
+        "an invisible character, such as a no-break space"
+    } else if value.starts_with(['“', '„', '‘']) {
+        "typographic quotes"
+    } else if value.starts_with([' ', '\t']) || value.ends_with([' ', '\t']) {
+        "a space at its start or end"
+    } else {
+        return;
+    };
+    ennead_platform::logs::warn(&format!(
+        "the value of {name} has {what}; if that is a mistake, set it again"
+    ));
 }
 
 fn refuse_issued(vault: &Vault, name: &str) -> Result<(), CommandError> {
