@@ -164,7 +164,7 @@ fn seconds(binary: &str, arguments: &str) -> anyhow::Result<f64> {
     Ok(seconds)
 }
 
-fn median(mut times: Vec<f64>) -> f64 {
+pub(crate) fn median(mut times: Vec<f64>) -> f64 {
     times.sort_by(f64::total_cmp);
     f64::midpoint(times[(times.len() - 1) / 2], times[times.len() / 2])
 }

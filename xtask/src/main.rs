@@ -9,6 +9,7 @@
 
 mod bench;
 mod bench_app;
+mod bench_commands;
 mod bench_deploy;
 mod bench_distance;
 mod bench_failover;

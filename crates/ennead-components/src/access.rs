@@ -9,7 +9,7 @@ use std::net::Ipv4Addr;
 use ennead_model::Node;
 use ennead_model::fleet::Prefix;
 
-use crate::{Context, Interface, Peers, Port, components_of, find, runs_on};
+use crate::{Context, Interface, Peers, Port, components_of, find};
 
 pub const EVERYWHERE: Prefix = Prefix { address: Ipv4Addr::UNSPECIFIED, bits: 0 };
 
@@ -39,10 +39,9 @@ pub fn interfaces(context: &Context<'_>, node: &Node) -> Vec<Interface> {
 
 /// Returns the nodes that run a component.
 pub fn members<'a>(context: &'a Context<'_>, component: &'a str) -> impl Iterator<Item = &'a Node> {
-    context.fleet.nodes.values().filter(move |node| match find(component) {
-        Some(component) => runs_on(component, context, node),
-        None => node.components.contains(component),
-    })
+    let is_everywhere = find(component).is_some_and(|it| it.everywhere(context));
+    let nodes = context.fleet.nodes.values();
+    nodes.filter(move |node| is_everywhere || node.components.contains(component))
 }
 
 /// Returns whether the node `source` may connect from its private address to a port that is open to

@@ -171,8 +171,16 @@ pub fn health_port(route: &Route) -> Option<u16> {
 
 /// Returns the ports of a node that routes send requests to. Load balancers may connect to them.
 pub fn route_ports(context: &Context<'_>, node: &Node) -> Vec<Port> {
+    let is_worker = node.components.contains(WORKERS);
     let port = |route: &Route| {
-        let here = backends(context, route).into_iter().filter(|it| *it.ip() == node.address);
+        // Listing all workers for each node and route would take cubic time.
+        let all = match route.backends {
+            Backends::NodePort(port) | Backends::App(port) => {
+                Vec::from_iter(is_worker.then(|| SocketAddrV4::new(node.address, port)))
+            }
+            Backends::Addresses(_) | Backends::Redirect(_) => backends(context, route),
+        };
+        let here = all.into_iter().filter(|it| *it.ip() == node.address);
         let purpose = format!("route {}", route.name);
         let ports = here.flat_map(|backend| [Some(backend.port()), health_port(route)]).flatten();
         ports.map(|port| tcp(port, peers(&[NAME]), &purpose)).collect::<Vec<_>>()

@@ -9,8 +9,12 @@ use super::{NAME, plan};
 use crate::kubernetes::placement;
 use crate::{Context, home};
 
+/// A worker with its room, which takes long to compute.
+type Worker<'a> = (&'a Node, Room);
+
 pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
-    let workers: Vec<&Node> = context.fleet.running(NAME).collect();
+    let workers = context.fleet.running(NAME).map(|node| (node, Room::of_worker(context, node)));
+    let workers: Vec<Worker<'_>> = workers.collect();
     if workers.is_empty() || context.fleet.apps.is_empty() {
         return None;
     }
@@ -29,15 +33,15 @@ pub(super) fn check(context: &Context<'_>) -> Option<Finding> {
         return Some(Finding::warning("apps-no-room-at-home", "apps", message).hint(hint));
     }
 
-    let sites: BTreeSet<&str> = workers.iter().map(|it| it.site.as_str()).collect();
-    let losses = workers.iter().map(|it| ("", it.name.as_str()));
+    let sites: BTreeSet<&str> = workers.iter().map(|(it, _)| it.site.as_str()).collect();
+    let losses = workers.iter().map(|(it, _)| ("", it.name.as_str()));
     let losses = losses.chain(sites.iter().map(|site| ("the site ", *site)));
     let mut survived = false;
     for (kind, lost) in losses {
-        let stays = |worker: &&Node| {
+        let stays = |(worker, _): &Worker<'_>| {
             lost != if kind.is_empty() { worker.name.as_str() } else { worker.site.as_str() }
         };
-        let survivors: Vec<&Node> = workers.iter().copied().filter(stays).collect();
+        let survivors: Vec<_> = workers.iter().copied().filter(stays).collect();
         if let Some(app) = without_room(context, &survivors).filter(|_| !survivors.is_empty()) {
             let message = format!(
                 "without {kind}{lost}, not all replicas of {} find a worker with room",
@@ -65,14 +69,14 @@ fn replicas(app: &App) -> u32 {
 }
 
 /// Returns the first application with a replica that fits on none of these workers.
-fn without_room<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<&'a App> {
+fn without_room<'a>(context: &Context<'a>, workers: &[Worker<'_>]) -> Option<&'a App> {
     place(context, workers, replicas)
 }
 
 /// Places only the replicas that belong in the home site, on the workers there.
-fn without_room_at_home<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<&'a App> {
-    let at_home: Vec<&Node> =
-        workers.iter().copied().filter(|node| context.fleet.is_at_home(NAME, node)).collect();
+fn without_room_at_home<'a>(context: &Context<'a>, workers: &[Worker<'_>]) -> Option<&'a App> {
+    let at_home: Vec<_> =
+        workers.iter().copied().filter(|(node, _)| context.fleet.is_at_home(NAME, node)).collect();
     place(context, &at_home, |app| match home::of_app(context.fleet, app) {
         Some(home) => replicas(app) - u32::from(placement::has_standby(home, app)),
         None => 0,
@@ -82,10 +86,10 @@ fn without_room_at_home<'a>(context: &Context<'a>, workers: &[&Node]) -> Option<
 /// Returns the first application with a replica that does not fit.
 fn place<'a>(
     context: &Context<'a>,
-    workers: &[&Node],
+    workers: &[Worker<'_>],
     replicas: impl Fn(&App) -> u32,
 ) -> Option<&'a App> {
-    let free = workers.iter().map(|node| Room::of_worker(context, node)).collect();
+    let free = workers.iter().map(|(_, room)| *room).collect();
     let apps = context.fleet.apps.values();
     Room::first_misfit(free, apps.map(|app| (Room::of_replica(app), replicas(app), app)).collect())
 }
@@ -109,6 +113,18 @@ impl Room {
     /// Places the largest replicas first, each on the worker with the most free memory. `apps` has
     /// the size and the number of each one's replicas. Returns the first that does not fit.
     pub fn first_misfit<T>(mut free: Vec<Self>, mut apps: Vec<(Self, u32, T)>) -> Option<T> {
+        // A replica uses up at most one place for the largest size. `check` asks for every loss.
+        let (mut memory_mib, mut cpu_millis, mut count) = (1, 1, 0);
+        for (size, replicas, _) in &apps {
+            memory_mib = memory_mib.max(size.memory_mib);
+            cpu_millis = cpu_millis.max(size.cpu_millis);
+            count += u64::from(*replicas);
+        }
+        let places = |it: &Self| (it.memory_mib / memory_mib).min(it.cpu_millis / cpu_millis);
+        if free.iter().map(|it| u64::from(places(it))).sum::<u64>() >= count {
+            return None;
+        }
+
         apps.sort_by_key(|(size, ..)| Reverse(*size));
         for (size, replicas, app) in apps {
             for _ in 0..replicas {

@@ -63,7 +63,8 @@ struct Hold;
 
 fn config(context: &Context<'_>) -> String {
     let shares = Shares::of(context);
-    let pool = |share: u32| Shares::pool(share, context.fleet.running(NAME).count());
+    let poolers = context.fleet.running(NAME).count();
+    let pool = |share: u32| Shares::pool(share, poolers);
     render(&Config {
         pools: shares.named.iter().map(|(name, share)| (*name, pool(*share))).collect(),
         other_pool: pool(shares.others),
