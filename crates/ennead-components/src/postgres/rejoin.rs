@@ -150,9 +150,11 @@ impl Replica {
 
         let control = print(host, replay.program("pg_controldata")).await?;
         let field = |name| control.lines().find_map(|line| line.strip_prefix(name)).map(str::trim);
+        // After `pg_rewind`, this is the primary's checkpoint, and the replay begins long before.
+        let redo = position(field("Latest checkpoint's REDO location:")?)?;
         Some(Self {
             system: field("Database system identifier:")?.parse().ok()?,
-            redo: position(field("Latest checkpoint's REDO location:")?)?,
+            redo: redo.min(replay.segment << SEGMENT_BITS),
             reached: (
                 field("Min recovery ending loc's timeline:")?.parse().ok()?,
                 position(field("Minimum recovery ending location:")?)?,
