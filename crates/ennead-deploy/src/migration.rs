@@ -167,18 +167,22 @@ pub async fn name_those_since(
     // A restore must not depend on Kubernetes. Without its answer, all may have migrated.
     let running = async {
         let cluster = Cluster::open(session).await.ok()?;
-        cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await.ok()
+        cluster.get(&[Kind::Deployment, Kind::CronJob, Kind::Job], "").await.ok()
     };
     let running = clock::timeout(LISTED_MAX, Box::pin(running)).await.flatten();
     let since = app_objects::version_at(time);
-    let is_newer = |name: &&str| {
-        running.as_ref().is_none_or(|running| {
-            let mut own = running.workloads().filter(|it| it.app() == Some(name));
-            own.any(|it| it.version() > Some(since.as_str()))
-        })
+    let is_newer = |name: &&AppName| {
+        let Some(running) = &running else { return true };
+        let mut own = running.workloads().filter(|it| it.app() == Some(name.as_str()));
+        // A changed `migrate` runs without a new version. Kubernetes keeps whole seconds.
+        let job = running.jobs.iter().find(|job| job.name() == apps::migration_name(name));
+        let began = job.and_then(|job| job.metadata.creation_timestamp.as_ref());
+        own.any(|it| it.version() > Some(since.as_str()))
+            || began.is_some_and(|it| it.0.as_second() >= time.as_second())
     };
 
-    let names: Vec<&str> = apps.iter().map(|app| app.name.as_str()).filter(is_newer).collect();
+    let names = apps.iter().map(|app| &app.name).filter(is_newer);
+    let names: Vec<&str> = names.map(AppName::as_str).collect();
     if !names.is_empty() {
         let names = names.join(" ");
         ui::say(format!(

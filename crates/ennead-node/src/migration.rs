@@ -40,9 +40,10 @@ const RESTORING: &str = "SELECT pid::text FROM pg_stat_activity
     WHERE usename = 'postgres' AND application_name = left($1::text || current_database(), 63)";
 
 /// Ends the migration's sessions, and lists them. After a cancelled statement, `psql -f` would
-/// continue with the next one, and record a version that is not applied.
+/// continue with the next one, and record a version that is not applied. Two watchers may do this
+/// at once, and one that lost its session would finish late, during the next migration.
 const END: &str = "SELECT pg_terminate_backend(pid)::text FROM pg_stat_activity
-    WHERE usename = session_user AND pid <> pg_backend_pid()";
+    WHERE usename = session_user AND application_name <> current_setting('application_name')";
 
 /// The indexes that are neither valid nor being built. Leftovers of a failed `REINDEX` are
 /// excluded, because the original index is still valid.

@@ -90,7 +90,10 @@ pub(super) async fn watch(cluster: &Cluster, app: &AppName, lock_timeout_s: u32)
     // The job stays, so that the next deploy reports it.
     tracing::warn!(%app, "cancelling the migration: {why}");
     let is_marked = migration.cancel(&why).await;
-    migration.stop().await;
+    // If the deploy has removed the job, pods of this name belong to the next migration.
+    if !matches!(own_job().await, Ok(None)) {
+        migration.stop().await;
+    }
     if is_marked {
         return;
     }
