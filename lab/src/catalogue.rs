@@ -144,6 +144,7 @@ fn show_image(image: &CatalogueImage) -> Image {
         os_version: Some(image.os_version.clone()),
         rapid_deploy: true,
         protection: ImageProtection::default(),
+        deprecation: None,
         deprecated: None,
         deleted: None,
         labels: std::collections::BTreeMap::new(),

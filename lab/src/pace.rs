@@ -45,6 +45,8 @@ const TIMES: &[Row] = &[
     // report of 2025-07. The official Ansible collection expects 60 to 90 s, including everything
     // that follows.
     ("create_server", 2, 12),
+    // The official CSI driver, commit d1429e9, calls this normal.
+    ("attach_volume", 10, 30),
     // Estimates: the disk is written.
     ("start_server", 3, 10),
     ("rebuild_server", 10, 30),

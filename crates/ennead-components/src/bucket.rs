@@ -23,6 +23,9 @@ pub(crate) fn variables(bucket: &Bucket, secret: &str) -> BTreeMap<String, Strin
         ("AWS_ENDPOINT_URL_S3", &bucket.endpoint),
         ("AWS_REGION", &bucket.region),
         ("AWS_DEFAULT_REGION", &bucket.region),
+        // By default, AWS's libraries send checksums in a form that Hetzner and Ceph have refused.
+        ("AWS_REQUEST_CHECKSUM_CALCULATION", "when_required"),
+        ("AWS_RESPONSE_CHECKSUM_VALIDATION", "when_required"),
     ];
     if bucket.is_in_lab {
         variables.extend([("AWS_CA_BUNDLE", CA_PATH), ("NODE_EXTRA_CA_CERTS", CA_PATH)]);

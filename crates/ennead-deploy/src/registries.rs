@@ -27,7 +27,8 @@ use super::objects::Kind;
 use super::oci::{Manifest, recall};
 use super::upload::{self, Repository};
 
-const PUSH_MAX: Duration = Duration::from_mins(30);
+/// Each request has a timeout of its own, so this limits only a push that makes progress.
+const PUSH_MAX: Duration = Duration::from_hours(6);
 /// Timeout for the other registries once one has the image.
 const LATE_MAX: Duration = Duration::from_secs(30);
 

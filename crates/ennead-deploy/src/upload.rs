@@ -9,7 +9,7 @@ use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use reqwest::header::{ACCEPT, CONTENT_TYPE, LOCATION};
+use reqwest::header::{ACCEPT, CONTENT_RANGE, CONTENT_TYPE, LOCATION};
 use reqwest::redirect::Policy;
 use reqwest::{Certificate, Client, Identity, Method, RequestBuilder, Response, StatusCode};
 use serde::Deserialize;
@@ -132,11 +132,13 @@ impl Repository<'_> {
         let path = export.path_of(blob).await?;
         let mut file = files::open_to_stream(&path).await.or_exit(Exit::Internal)?;
         let mut upload = location(&send(self.request(Method::POST, &uploads)).await?, &uploads)?;
-        for _ in 0..blob.size.div_ceil(CHUNK) {
+        for start in (0..blob.size.div_ceil(CHUNK)).map(|number| number * CHUNK) {
             let mut chunk = Vec::new();
             (&mut file).take(CHUNK).read_to_end(&mut chunk).await.or_exit(Exit::Internal)?;
-            let answer =
-                send(self.request(Method::PATCH, &upload).timeout(CHUNK_MAX).body(chunk)).await?;
+            let range = format!("{start}-{}", (start + CHUNK).min(blob.size) - 1);
+            let patch = self.request(Method::PATCH, &upload).header(CONTENT_RANGE, range);
+            let patch = patch.header(CONTENT_TYPE, "application/octet-stream");
+            let answer = send(patch.timeout(CHUNK_MAX).body(chunk)).await?;
             upload = location(&answer, &uploads)?;
         }
         send(self.request(Method::PUT, &upload).query(&[("digest", digest)])).await?;
@@ -154,14 +156,24 @@ impl Repository<'_> {
 }
 
 async fn send(request: RequestBuilder) -> Result<Response, CommandError> {
-    let answer = request.send().await.and_then(Response::error_for_status);
-    answer.map_err(reqwest::Error::without_url).or_exit(Exit::ApplyFailed)
+    let answer = request.send().await.map_err(reqwest::Error::without_url);
+    let mut answer = answer.or_exit(Exit::ApplyFailed)?;
+    let status = answer.status();
+    if status.is_success() {
+        return Ok(answer);
+    }
+
+    // Only the body tells a full disk from a wrong digest.
+    let body = answer.chunk().await.ok().flatten().unwrap_or_default();
+    let body = String::from_utf8_lossy(&body).trim().replace(char::is_control, " ");
+    Err(CommandError::failed(format!("it answers {status}: {body:.300}")))
 }
 
 /// Returns the path at which an upload continues. The registry must not redirect it outside of
 /// `uploads`.
 fn location(answer: &Response, uploads: &str) -> Result<String, CommandError> {
     let path = answer.headers().get(LOCATION).and_then(|value| value.to_str().ok());
-    let path = path.filter(|path| path.starts_with(uploads)).map(str::to_owned);
+    let path =
+        path.filter(|path| path.starts_with(uploads) && !path.contains("/..")).map(str::to_owned);
     path.ok_or_else(|| CommandError::failed("it gave no address for the upload"))
 }

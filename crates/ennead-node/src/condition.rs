@@ -190,7 +190,7 @@ async fn test_https(host: &dyn Host, condition: &Condition) -> Tested {
     }
 }
 
-async fn request(
+pub(crate) async fn request(
     host: &dyn Host,
     url: &str,
     method: &str,

@@ -24,6 +24,8 @@ pub mod audit;
 #[cfg(target_os = "linux")]
 pub mod availability;
 #[cfg(target_os = "linux")]
+mod backoff;
+#[cfg(target_os = "linux")]
 pub mod bypass;
 #[cfg(target_os = "linux")]
 mod changes;
@@ -46,6 +48,8 @@ mod etcd;
 pub mod guard;
 #[cfg(target_os = "linux")]
 mod haproxy;
+#[cfg(target_os = "linux")]
+pub mod incidents;
 #[cfg(target_os = "linux")]
 pub mod liveness;
 pub mod migration;

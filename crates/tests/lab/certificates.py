@@ -1,6 +1,6 @@
 # Makes `ennead node entry` order certificates, with a real HAProxy, etcd and ACME authority (pebble), and a minimal DNS
 # server and cloud.
-import json, os, socket, ssl, struct, subprocess, threading, time, urllib.request
+import base64, json, os, socket, ssl, struct, subprocess, threading, time, urllib.request
 from functools import partial
 
 from support import wait_until
@@ -38,14 +38,14 @@ cert = "/srv/leaf.pem"
 key = "/srv/leaf.key"
 lease_s = 10
 [acme]
-directory = "https://127.0.0.1:14000/dir"
+directory = "https://127.0.0.1:14001/dir"
 contact = "ops@example.com"
 folder = "/etc/haproxy/certificates"
 socket = "/run/haproxy-public/admin.sock"
 pace = { check_s = 1, retry_s = 6 }
 """
 NAMES = ["www.example.org", "shop.example.com", "moved.example.com", "*.example.org", "example.org", "*.example.com",
-    "proxied.example.org", "new.example.org"]
+    "proxied.example.org", "new.example.org", "*.example.net"]
 ETCDCTL = "etcdctl --endpoints https://127.0.0.1:2379 --cacert /srv/ca.pem --cert /srv/leaf.pem --key /srv/leaf.key".split()
 PEBBLE = {
     "listenAddress": "127.0.0.1:14000", "managementListenAddress": "127.0.0.1:15000", "certificate": "/srv/leaf.pem",
@@ -73,14 +73,15 @@ def serve_names(address, lag):
         values, since = TEXTS.get(name, ([], 0))
         texts = [bytes([len(text)]) + text.encode() for text in values if time.monotonic() >= since + lag]
         addresses = [] if (name, address) == ("new.example.org", SLOWEST) else ADDRESSES.get(name, [])
-        found = {1: [socket.inet_aton(it) for it in addresses], 16: texts}.get(kind, [])
+        servers = [b"\3ns1\7example\3net\0"] if name == ZONE["name"] else []
+        found = {1: [socket.inet_aton(it) for it in addresses], 2: servers, 16: texts}.get(kind, [])
         answers = b"".join(b"\xc0\x0c" + struct.pack("!HHIH", kind, 1, 1, len(data)) + data for data in found)
         server.sendto(query[:2] + struct.pack("!HHHHH", 0x8580, 1, len(found), 0, 0) + query[12 : at + 5] + answers, client)
 
 
 class Cloud(Application):
     def do_GET(self):
-        self.answer({"zones": [ZONE], "meta": {"pagination": {"page": 1, "per_page": 50, "previous_page": None, "next_page": None, "last_page": 1, "total_entries": 1}}})
+        self.answer({"zones": [ZONE, {**ZONE, "id": 8, "name": "example.net"}], "meta": {"pagination": {"page": 1, "per_page": 50, "previous_page": None, "next_page": None, "last_page": 1, "total_entries": 1}}})
 
     def do_POST(self):
         records = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["records"]
@@ -88,6 +89,23 @@ class Cloud(Application):
         values = [it["value"].strip('"') for it in records] if self.path.endswith("add_records") else []
         TEXTS[name] = values, time.monotonic()
         self.answer({"action": ACTION})
+
+
+class Advice(Application):
+    """Adds renewal information (RFC 9773) to the authority, which is too old for that. A revocation puts the window into the past."""
+    revoked = set()
+
+    def do_GET(self):
+        if self.path == "/dir":
+            directory = json.load(urllib.request.urlopen("https://127.0.0.1:14000/dir", context=ssl.create_default_context(cafile="/srv/ca.pem")))
+            return self.answer({**directory, "renewalInfo": "https://127.0.0.1:14001/advice"})
+        serial = int.from_bytes(base64.urlsafe_b64decode(self.path.rpartition(".")[2] + "=="))
+        year = 2020 if serial in self.revoked else 2100
+        self.answer({"suggestedWindow": {"start": f"{year}-01-01T00:00:00Z", "end": f"{year}-01-02T00:00:00Z"}})
+
+    def end_headers(self):
+        self.send_header("Retry-After", "1")
+        super().end_headers()
 
 
 def status():
@@ -133,6 +151,10 @@ for name_server in {HERE: 0, **NAME_SERVERS}.items():
     threading.Thread(target=serve_names, args=name_server, daemon=True).start()
 for address, application in [(("127.0.0.1", 8000), Cloud), ((ELSEWHERE, 80), Application)]:
     threading.Thread(target=Server(address, application).serve_forever, daemon=True).start()
+advice, tls = Server((HERE, 14001), Advice), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+tls.load_cert_chain("/srv/leaf.pem", "/srv/leaf.key")
+advice.socket = tls.wrap_socket(advice.socket, server_side=True)
+threading.Thread(target=advice.serve_forever, daemon=True).start()
 etcd = "etcd --data-dir /srv/etcd --listen-client-urls https://127.0.0.1:2379 --advertise-client-urls https://127.0.0.1:2379 --cert-file /srv/leaf.pem --key-file /srv/leaf.key --trusted-ca-file /srv/ca.pem --client-cert-auth --log-level error"
 # By default, pebble rejects one good nonce in twenty at random. Three in a row delay an order by 15 minutes.
 environment = {**os.environ, "PEBBLE_VA_NOSLEEP": "1", "PEBBLE_WFE_NONCEREJECT": "0", "SSL_CERT_FILE": "/srv/ca.pem"}
@@ -151,9 +173,16 @@ assert TEXTS.keys() == {"_acme-challenge." + name.removeprefix("*.") for name in
 for name, certificate in [("ann.example.org", "*.example.org"), ("www.example.org", "www.example.org"), ("example.org", "example.org")]:
     assert served_names(name) == [certificate], (name, served_names(name))
 wait_until("a wildcard without its zone is reported", lambda: "needs its DNS zone" in status()["failed_orders"].get("*.example.com", ""))
+wait_until("a zone that is not delegated gets no order", lambda: "and delegated" in status()["failed_orders"].get("*.example.net", ""))
 wait_until("a name that also points elsewhere is reported", lambda: f"does not point to this platform: {ELSEWHERE}" in str(status()["failed_orders"]))
 ADDRESSES["moved.example.com"] = [HERE]
 wait_until("it gets its certificate after its DNS record was corrected", lambda: len(status()["life_left"]) == len(issued) + 1)
+
+revoked, other = (served(name)["serialNumber"] for name in ["shop.example.com", "www.example.org"])
+Advice.revoked.add(int(revoked, 16))
+wait_until("a revoked certificate is replaced", lambda: served("shop.example.com")["serialNumber"] != revoked)
+assert served("www.example.org")["serialNumber"] == other
+assert "prime256v1" in subprocess.check_output("openssl x509 -text -in /etc/haproxy/certificates/shop.example.com.pem".split(), text=True)
 
 # A lockout. Two names are enough: one for each kind of proof.
 want(["shop.example.com", "*.example.org"])
@@ -167,5 +196,6 @@ wait_until("all certificates are ordered again", lambda: not serials() & old_ser
 assert answer() != old_answer, "challenges are still answered for the old account"
 subprocess.check_output([*ETCDCTL, "put", "/ennead/entry/account", stolen])
 wait_until("the old account gets no certificate", lambda: "deactivated" in str(status()["failed_orders"]))
+assert b"deactivated" in subprocess.check_output([*ETCDCTL, "get", "/ennead/entry/failed-orders"]), "another leader would not pause"
 # The same state is left by a lockout that was interrupted after the deactivation.
 replace()

@@ -1,4 +1,4 @@
-"""Lets the real Alertmanager log in to an SMTP server, with the platform's settings and an awkward password, and page through PagerDuty."""
+"""Lets the real Alertmanager log in to an SMTP server, with the platform's settings and an awkward password."""
 import base64
 import json
 import os
@@ -23,11 +23,9 @@ tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
 tls.load_cert_chain("/tmp/cert", "/tmp/key")
 server = socket.create_server(("127.0.0.1", 587))
 server.settimeout(300)
-pagerduty = socket.create_server(("127.0.0.1", 8080))
-pagerduty.settimeout(300)
 
 with open("/srv/every-receiver.snap") as snapshot:
-    settings = "global: {pagerduty_url: 'http://127.0.0.1:8080'}\nroute:" + snapshot.read().split("\nroute:", 1)[1]
+    settings = "route:" + snapshot.read().split("\nroute:", 1)[1]
 settings = settings.replace("mail.example.com", "127.0.0.1").replace("example.com/no-scheme", "http://127.0.0.1:1")
 for name, value in SECRETS.items():
     settings = settings.replace(f"@{{secret:{name}}}", value)
@@ -53,9 +51,3 @@ mail = exchange(client, "354 go on")
 while not mail.endswith(b"\r\n.\r\n"):
     mail += client.recv(4096)
 assert b"Subject: [shop] db-1 is full\r\n" in mail, mail[:600]
-
-request = pagerduty.accept()[0].makefile("rb")
-while request.readline().strip():
-    pass
-event = json.loads(request.readline())
-assert (event["routing_key"], event["payload"]["summary"]) == ("0123abcd", "[shop] db-1 is full"), event

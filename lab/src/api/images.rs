@@ -30,7 +30,7 @@ fn list(call: &mut Call<'_>) -> Result<Reply, Refusal> {
     };
 
     let all = catalogue::images().into_iter();
-    let shown = all.filter(|image| with_deprecated || image.deprecated.is_none());
+    let shown = all.filter(|image| with_deprecated || image.deprecation.is_none());
     LISTING.reply(call.request, shown)
 }
 

@@ -106,7 +106,9 @@ fn check_store(store: &RemoteWrite) -> Option<Finding> {
 fn urls(options: &Options) -> impl Iterator<Item = (&'static str, &String)> {
     let webhooks = options.webhooks.iter().map(|url| ("webhooks", url));
     let slack = options.slack.iter().map(|url| ("slack", url));
-    webhooks.chain(slack).chain(options.heartbeat.iter().map(|url| ("heartbeat", url)))
+    let heartbeat = options.heartbeat.iter().map(|url| ("heartbeat", url));
+    let pagerduty = options.pagerduty_url.iter().map(|url| ("pagerduty_url", url));
+    webhooks.chain(slack).chain(heartbeat).chain(pagerduty)
 }
 
 /// Returns the values that the configuration puts between single quotation marks.

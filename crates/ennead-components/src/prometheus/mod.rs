@@ -5,6 +5,7 @@ mod apply;
 mod check;
 mod database;
 mod grafana;
+pub mod incidents;
 mod plan;
 mod remote_write;
 mod rules;

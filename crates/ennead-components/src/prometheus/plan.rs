@@ -11,7 +11,7 @@ use ennead_model::{
 };
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{NAME, Options, database, grafana, remote_write, rules};
+use super::{NAME, Options, database, grafana, incidents, remote_write, rules};
 use crate::action::{directory, file, https_ok_as, peers, secret_file, slow_metrics, tcp, unit};
 use crate::leaf::{CA_PATH, Purpose, identities, leaf};
 use crate::metrics::{drop_in, restart_always};
@@ -236,6 +236,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         restart_always(&mut declaration, name);
     }
     database::add(&mut declaration, context, node);
+    incidents::add(&mut declaration, options, node);
     remote_write::add(&mut declaration, context, node);
     if options.grafana {
         grafana::add(&mut declaration, context, node);
@@ -337,8 +338,14 @@ fn scraped(context: &Context<'_>, own: &Node) -> (Vec<NodeAction>, Vec<String>) 
 const WEBHOOK_SECRET: &str = "alerts-webhook";
 const SLACK_SECRET: &str = "alerts-slack";
 const HEARTBEAT_SECRET: &str = "alerts-heartbeat";
-const PAGERDUTY_SECRET: &str = "alerts-pagerduty";
+pub(super) const PAGERDUTY_SECRET: &str = "alerts-pagerduty";
 const EMAIL_SECRET: &str = "alerts-email";
+/// Each severity, the matchers of its alerts, and how often they are repeated.
+const SLACK_ROUTES: [(&str, &str, &str); 3] = [
+    ("critical", "severity = critical", "1h"),
+    ("warning", "severity != critical, severity != info", "12h"),
+    ("info", "severity = info", "12h"),
+];
 /// Placeholder for a secret in a URL of the spec.
 const PLACEHOLDER: &str = "{secret}";
 
@@ -389,7 +396,7 @@ fn secrets(options: &Options) -> Vec<SecretRequest> {
     .collect()
 }
 
-fn alerts_url(node: &Node, path: &str) -> String {
+pub(super) fn alerts_url(node: &Node, path: &str) -> String {
     format!("https://{}:{ALERTS_PORT}{path}", node.address)
 }
 

@@ -33,6 +33,10 @@ pub struct Options {
     /// Whether PagerDuty gets the critical alerts. The secret `alerts-pagerduty` is the integration
     /// key of a service with its Events API v2. Default false. Effect of a change: restart.
     pub pagerduty: bool,
+    /// The address of that API. For an account in Europe, it is
+    /// `https://events.eu.pagerduty.com/v2/enqueue`. Default that of accounts in the US. Effect of
+    /// a change: restart.
+    pub pagerduty_url: Option<String>,
     /// The receivers that get only critical alerts: `webhooks`, `slack` or `email`. Default none.
     /// Effect of a change: restart.
     pub critical_only: Vec<String>,
@@ -82,6 +86,10 @@ impl Options {
         self.pagerduty || !self.webhooks.is_empty() || self.slack.is_some() || self.email.is_some()
     }
 
+    pub(super) fn pagerduty_url(&self) -> &str {
+        self.pagerduty_url.as_deref().unwrap_or("https://events.pagerduty.com/v2/enqueue")
+    }
+
     /// Returns whether one of the receivers gets the alerts of a severity.
     pub(super) fn sends(&self, receiver: &str, severity: &str) -> bool {
         severity == "critical" || !self.critical_only.iter().any(|it| it == receiver)
@@ -105,6 +113,7 @@ impl Default for Options {
             heartbeat: None,
             email: None,
             pagerduty: false,
+            pagerduty_url: None,
             critical_only: Vec::new(),
             remote_write: None,
             app_rules: BTreeMap::new(),

@@ -48,9 +48,9 @@ fn receivers(options: &Options) -> Vec<(String, String)> {
     let webhook = |index| (format!("webhooks {}", index + 1), format!("critical/webhook[{index}]"));
     let mut all: Vec<_> = (0..options.webhooks.len()).map(webhook).collect();
     for (is_set, name, logged) in [
-        (options.slack.is_some(), "slack", "critical/slack[0]"),
+        (options.slack.is_some(), "slack", "slack-critical/slack[0]"),
         (options.email.is_some(), "email", "critical/email[0]"),
-        (options.pagerduty, "pagerduty", "critical/pagerduty[0]"),
+        (options.pagerduty, "pagerduty", "pagerduty/pagerduty[0]"),
         (options.heartbeat.is_some(), "heartbeat", "heartbeat/webhook[0]"),
     ] {
         all.extend(is_set.then(|| (name.to_owned(), logged.to_owned())));

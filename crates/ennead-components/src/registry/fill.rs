@@ -28,6 +28,13 @@ struct Catalog {
 #[derive(Deserialize)]
 struct Tags {
     tags: Option<Vec<String>>,
+    #[serde(default)]
+    errors: Vec<Refusal>,
+}
+
+#[derive(Deserialize)]
+struct Refusal {
+    code: String,
 }
 
 /// Copies every image that this registry lacks. Returns whether there were any.
@@ -88,6 +95,10 @@ async fn images(host: &dyn Host, address: Ipv4Addr) -> Result<BTreeSet<String>, 
     for app in catalog.repositories.into_iter().filter(|it| it != IN_USE_REPOSITORY) {
         // The list is missing if all images of the application were deleted.
         let list: Tags = fetch(host, address, &format!("{app}/tags/list")).await?;
+        if let Some(Refusal { code }) = list.errors.iter().find(|it| it.code != "NAME_UNKNOWN") {
+            let what = format!("the registry {address} cannot list the images of {app}: {code}");
+            return Err(ComponentError::Answer { component: NAME, what });
+        }
         images.extend(list.tags.into_iter().flatten().map(|tag| format!("{app}:{tag}")));
     }
     Ok(images)

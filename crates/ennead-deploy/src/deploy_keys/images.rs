@@ -17,9 +17,9 @@ if [ "$digest" ]; then
     upload=$("$@" --fail -X POST -w '%header{location}' "$registry/v2/$app/blobs/uploads/" < /dev/null)
     # Anything else could lead the key holder's data to another path, or to another server.
     [[ $upload =~ ^/v2/$app/blobs/uploads/[0-9a-f-]+\?_state=[A-Za-z0-9_%=-]+$ ]] || { echo "the registry $registry gave no address for the upload" >&2; exit 1; }
-    exec "$@" --fail -T - "$registry$upload&digest=$digest"
+    exec "$@" --fail-with-body -T - "$registry$upload&digest=$digest" >&2
 fi
-head -c 4M | "$@" --fail -X PUT -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' --data-binary @- "$registry/v2/$app/manifests/$tag""#;
+head -c 4M | "$@" --fail-with-body -X PUT -H 'Content-Type: application/vnd.oci.image.manifest.v1+json' --data-binary @- "$registry/v2/$app/manifests/$tag" >&2"#;
 
 /// Returns for each registry the blobs that it lacks; `None` if it does not answer.
 pub(super) async fn missing_blobs<'a>(
@@ -34,7 +34,9 @@ pub(super) async fn missing_blobs<'a>(
         // A registry deletes nothing for a while after a write, so the blobs that it has now stay
         // until the push ends.
         let uploads = format!("https://{registry}:{PORT}/v2/{app}/blobs/uploads/");
-        host.run_ok(&curl().args(["--fail", "-X", "POST", &uploads])).await.ok()?;
+        host.run_ok(&curl().args(["--fail", "--max-time", "10", "-X", "POST", &uploads]))
+            .await
+            .ok()?;
 
         let urls =
             digests.iter().map(|blob| format!("https://{registry}:{PORT}/v2/{app}/blobs/{blob}"));
@@ -82,7 +84,8 @@ mod tests {
             let put =
                 ["-c", PUT, "https://r", "shop", "sha256:1", "tag", "sh", "-c", curl, location];
             let sent = LocalHost::new("test").run(&Command::new("bash").args(put)).await.unwrap();
-            assert_eq!(sent.stdout.is_empty(), location != valid, "{location}");
+            let is_sent = String::from_utf8_lossy(&sent.stderr).contains("digest=");
+            assert_eq!(is_sent, location == valid, "{location}");
         }
     }
 }

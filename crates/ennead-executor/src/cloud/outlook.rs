@@ -18,7 +18,9 @@ pub(super) async fn check(
 
     let types = client.server_types().await?;
     findings.extend(ending(fleet, &types));
-    findings.extend(missing(fleet, &types, image, &client.images_named(image).await?));
+    let images = client.images_named(image).await?;
+    findings
+        .extend(missing(fleet, &types, image, &images).or_else(|| image_ending(image, &images)));
     Ok(findings)
 }
 
@@ -55,6 +57,14 @@ fn ending(fleet: &Fleet, types: &[ServerType]) -> Vec<Finding> {
             Some(Finding::warning("server-type-ends", format!("sites.{site}"), message).hint(hint))
         });
     findings.collect()
+}
+
+fn image_ending(name: &str, images: &[Image]) -> Option<Finding> {
+    let end =
+        images.iter().filter_map(|it| Some(&it.deprecation.as_ref()?.unavailable_after)).min()?;
+    let message = format!("Hetzner withdraws the image {name} after {end:.10}");
+    let hint = "upgrade ennead before that day: afterwards, a lost server cannot be bought again";
+    Some(Finding::warning("image-ends", "cloud.image", message).hint(hint))
 }
 
 fn missing(fleet: &Fleet, types: &[ServerType], name: &str, images: &[Image]) -> Option<Finding> {
@@ -94,6 +104,12 @@ mod tests {
         for at in types.iter_mut().flat_map(|kind| &mut kind.locations) {
             at.deprecation = Some(end.clone());
         }
+        // Source: `deprecation` of an image in the API's reference.
+        let mut images = lab.client.images_named("debian-13").await.unwrap();
+        images[0].deprecation = Some(end);
+        let message = image_ending("debian-13", &images).unwrap().message;
+        assert_eq!(message, "Hetzner withdraws the image debian-13 after 2027-01-31");
+
         let findings = ending(&spec.fleet, &types);
         assert_eq!(findings.len(), 1);
         assert_eq!(findings[0].message, "cpx22 is not sold in fsn1 after 2027-01-31");

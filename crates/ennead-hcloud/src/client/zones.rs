@@ -21,9 +21,12 @@ pub enum Change {
 }
 
 impl Client {
-    /// Returns the zones that match a label selector; an empty selector matches all.
+    /// Returns the zones that match a label selector; an empty selector matches all. A secondary
+    /// zone is left out like one outside the project: its records cannot be listed or changed.
     pub async fn zones(&self, selector: &str) -> Result<Vec<Zone>, CloudError> {
-        self.find(selector).await
+        let mut zones: Vec<Zone> = self.find(selector).await?;
+        zones.retain(|zone| zone.mode != "secondary");
+        Ok(zones)
     }
 
     pub async fn zone_named(&self, name: &str) -> Result<Option<Zone>, CloudError> {
@@ -32,11 +35,6 @@ impl Client {
 
     /// Returns our record sets in a zone, which may be somebody else's.
     pub async fn own_rrsets(&self, zone: &Zone, owner: &Owner) -> Result<Vec<RrSet>, CloudError> {
-        // The API refuses to list the records of a secondary zone.
-        if zone.mode == "secondary" {
-            return Ok(Vec::new());
-        }
-
         let (path, selector) = (format!("/zones/{}/rrsets", zone.id), owner.selector());
         match self.whole_list::<RrSet>(&path, "rrsets", &[("label_selector", &selector)]).await {
             Ok(sets) => Ok(sets.into_iter().filter(|set| owner.owns(&set.labels)).collect()),

@@ -168,7 +168,8 @@ pub struct Image {
     #[serde(default)]
     pub rapid_deploy: bool,
     pub protection: ImageProtection,
-    /// RFC 3339 time of deprecation.
+    pub deprecation: Option<Deprecation>,
+    /// The time of the announcement, which the API's description still requires.
     pub deprecated: Option<String>,
     /// RFC 3339 time of deletion.
     #[serde(default)]

@@ -7,9 +7,11 @@ use ennead_hcloud::client::Change;
 use ennead_hcloud::types::{ResourceRecord, Zone};
 use ennead_hcloud::{Client, CloudError};
 use instant_acme::{
-    Account, AccountCredentials, AuthorizationStatus, ChallengeType, Identifier, NewAccount,
-    NewOrder, Order, OrderStatus, RetryPolicy,
+    Account, AccountCredentials, AuthorizationStatus, CertificateIdentifier, ChallengeType,
+    Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
 };
+use rcgen::{CertificateParams, DistinguishedName, KeyPair, PKCS_ECDSA_P256_SHA256};
+use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::config::Acme;
@@ -23,7 +25,8 @@ const POLL_EVERY: Duration = Duration::from_millis(500);
 const KEY_REFUSALS: [&str; 3] = [":unauthorized", ":accountDoesNotExist", ":malformed"];
 
 /// How the platform proves that it controls a name.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub(super) enum Proof {
     /// Every load balancer answers the CA's request.
     Http,
@@ -43,6 +46,8 @@ pub(super) enum AcmeError {
     /// The CA did not accept the challenges, or rejects a name.
     #[error("the certificate authority refused the order: {0}")]
     Refused(String),
+    #[error("the request for the certificate: {0}")]
+    Request(#[from] rcgen::Error),
     /// The CA has ignored a request to deactivate the account.
     #[error("the certificate authority has not deactivated the old account")]
     StillActive,
@@ -91,9 +96,18 @@ pub(super) async fn order(
     zones: &[Zone],
     name: &str,
     proof: Proof,
+    replaces: Option<CertificateIdentifier<'_>>,
 ) -> Result<String, AcmeError> {
     let identifiers = [Identifier::Dns(name.to_owned())];
-    let mut order = account.new_order(&NewOrder::new(&identifiers)).await?;
+    // A replacement is exempt from rate limits. The CA refuses a second one for a certificate.
+    let replacement = match replaces {
+        Some(old) => account.new_order(&NewOrder::new(&identifiers).replaces(old)).await.ok(),
+        None => None,
+    };
+    let mut order = match replacement {
+        Some(order) => order,
+        None => account.new_order(&NewOrder::new(&identifiers)).await?,
+    };
 
     if proof == Proof::Dns {
         let records = challenges(&mut order).await?;
@@ -108,7 +122,12 @@ pub(super) async fn order(
         prove(&mut order, ChallengeType::Http01).await?;
     }
 
-    let key = order.finalize().await?;
+    // The library would choose P-384, whose signature takes 0.45 ms of each handshake, not 0.04.
+    let key = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)?;
+    let mut request = CertificateParams::new([name.to_owned()])?;
+    request.distinguished_name = DistinguishedName::new();
+    order.finalize_csr(request.serialize_request(&key)?.der()).await?;
+    let key = key.serialize_pem();
     let chain = order.poll_certificate(&retry_policy()).await?;
 
     // For HAProxy, an empty line ends the certificate.

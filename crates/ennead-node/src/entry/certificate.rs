@@ -9,12 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ennead_hcloud::types::Zone;
-use ennead_host::clock::{Stopwatch, now};
+use ennead_host::clock::now;
 use ennead_host::files;
 use ennead_model::wildcard_domain;
 use instant_acme::Account;
-use rustls::pki_types::CertificateDer;
-use rustls::pki_types::pem::PemObject as _;
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use tokio::time::timeout;
 
@@ -22,7 +21,9 @@ use super::account::{self, ACCOUNT_KEY, THUMBPRINT_KEY, read, write};
 use super::acme::Proof;
 use super::config::{Acme, Config};
 use super::dns_failover::zone_of;
+use super::renewal::{Renewals, identifier, life_left};
 use super::{acme, challenge, cloud::dns_client, name_servers};
+use crate::backoff::Backoff;
 use crate::etcd::{Etcd, Keys, Kv, Part, Txn};
 use crate::haproxy::ask;
 use crate::problem::chain;
@@ -31,13 +32,15 @@ use crate::world::RealWorld;
 /// Prefix of the certificates' keys in etcd. The rest of a key is the DNS name of the certificate.
 const CERTIFICATE_KEYS: &str = "/ennead/entry/certificates/";
 
-/// Pause after a failed order. Let's Encrypt refuses more orders after five failures per name and
-/// hour.
-const REORDER_AFTER: Duration = Duration::from_mins(15);
+/// The last failure of each name, so that a new leader keeps the pauses.
+const FAILURES_KEY: &str = "/ennead/entry/failed-orders";
+
+/// Pause after an order that the CA has seen. Let's Encrypt refuses more after five failures per
+/// name and hour, and pauses a name after 1,152 in a row. Its guide asks for pauses of up to a day.
+const REORDER: Backoff =
+    Backoff { first: Duration::from_mins(15), longest: Duration::from_hours(24) };
 /// Timeout for an order: two minutes each for the cloud and DNS, and four for the CA.
 const ORDER_MAX: Duration = Duration::from_mins(9);
-/// A certificate is renewed when this fraction of its lifetime is left.
-const RENEW_AT: f64 = 1.0 / 3.0;
 
 /// A certificate as stored in etcd.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -51,33 +54,65 @@ struct Stored {
     is_superseded: bool,
 }
 
-/// An order that failed.
-#[derive(Debug)]
+/// Why an order has failed.
+enum Problem {
+    /// The CA has not been asked for the certificate.
+    Early(String),
+    /// With the proof that was tried, if it got that far.
+    Order(String, Option<Proof>),
+}
+
+/// The failed orders of a name, since its last certificate.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 struct Failure {
-    since: Stopwatch,
-    /// The pause before the next order.
-    pause: Duration,
+    /// The ACME directory. Another one is tried at once.
+    directory: String,
+    early: u32,
+    orders: u32,
+    retry_at: Timestamp,
     why: String,
-    /// The proof that was tried, if it got that far.
     proof: Option<Proof>,
 }
 
 impl Failure {
-    fn new(pause: Duration, why: String) -> Self {
-        Self { since: Stopwatch::start(), pause, why, proof: None }
+    fn add(&mut self, problem: Problem, acme: &Acme) {
+        let early =
+            Backoff { first: Duration::from_secs(acme.pace.retry_s), longest: REORDER.first };
+        let (why, pause) = match problem {
+            Problem::Early(why) => {
+                self.early += 1;
+                (why, early.after(self.early))
+            }
+            Problem::Order(why, proof) => {
+                (self.orders, self.proof) = (self.orders + 1, proof);
+                (why, REORDER.after(self.orders))
+            }
+        };
+        (self.why, self.retry_at) = (why, now() + pause);
+        self.directory.clone_from(&acme.directory);
     }
 }
+
+type Failures = BTreeMap<String, Failure>;
 
 /// A load balancer's data about the entry's certificates.
 pub(super) struct Certificates {
     etcd: Arc<Etcd>,
-    failures: BTreeMap<String, Failure>,
+    failures: Failures,
+    unwritten: Option<Failures>,
+    renewals: Renewals,
     life_left: BTreeMap<String, f64>,
 }
 
 impl Certificates {
     pub(super) fn new(etcd: Arc<Etcd>) -> Self {
-        Self { etcd, failures: BTreeMap::new(), life_left: BTreeMap::new() }
+        Self {
+            etcd,
+            failures: Failures::new(),
+            unwritten: None,
+            renewals: Renewals::default(),
+            life_left: BTreeMap::new(),
+        }
     }
 
     /// Installs new certificates. If this node leads, it first orders one certificate, if any is
@@ -88,23 +123,33 @@ impl Certificates {
         acme: &Acme,
         leads: bool,
     ) -> Result<(), String> {
-        let mut stored = self.stored().await?;
+        let (mut stored, failures) = self.stored().await?;
+        stored.retain(|name, _| acme.names.contains(name));
         if let Some(thumbprint) = read::<String>(&self.etcd, THUMBPRINT_KEY).await? {
             challenge::set_thumbprint(&acme.socket, &thumbprint).await?;
         }
 
+        let mut problems = Vec::new();
         if leads {
+            // A failure that could not be written still counts.
+            let unwritten = std::mem::take(&mut self.unwritten);
+            self.failures = unwritten.unwrap_or_else(|| failures.clone());
+            self.failures
+                .retain(|name, it| acme.names.contains(name) && it.directory == acme.directory);
             self.order_if_due(config, acme, &mut stored).await;
+            if self.failures != failures
+                && let Err(why) = write(&self.etcd, FAILURES_KEY, &self.failures).await
+            {
+                self.unwritten = Some(self.failures.clone());
+                problems.push(why);
+            }
         } else {
-            self.failures.clear();
+            (self.failures, self.unwritten) = Default::default();
         }
 
-        stored.retain(|name, _| acme.names.contains(name));
-        self.failures.retain(|name, _| acme.names.contains(name));
         let lives = stored.iter().map(|(name, stored)| (name.clone(), life_left(&stored.pem)));
         self.life_left = lives.collect();
 
-        let mut problems = Vec::new();
         for (name, stored) in &stored {
             if let Err(why) = install(acme, name, &stored.pem).await {
                 problems.push(why);
@@ -120,7 +165,10 @@ impl Certificates {
 
     /// Returns the names whose last order failed, with the reasons.
     pub(super) fn failed_orders(&self) -> BTreeMap<String, String> {
-        self.failures.iter().map(|(name, failure)| (name.clone(), failure.why.clone())).collect()
+        let describe = |Failure { why, retry_at, .. }: &Failure| {
+            format!("{why}; next attempt at {}", retry_at.strftime("%Y-%m-%d %H:%M UTC"))
+        };
+        self.failures.iter().map(|(name, failure)| (name.clone(), describe(failure))).collect()
     }
 
     /// Orders the next certificate that is due, if any, and adds it to `stored`.
@@ -130,20 +178,22 @@ impl Certificates {
         acme: &Acme,
         stored: &mut BTreeMap<String, Stored>,
     ) {
-        let is_fresh = |name: &str| {
-            let current = stored.get(name).filter(|it| it.directory == acme.directory);
-            current.is_some_and(|it| !it.is_superseded && life_left(&it.pem) > RENEW_AT)
-        };
+        let is_current = |it: &&Stored| it.directory == acme.directory && !it.is_superseded;
+        let pems: Vec<&str> = stored.values().filter(is_current).map(|it| &*it.pem).collect();
+        self.renewals.refresh(&self.etcd, acme, &pems).await;
+
+        let current = |name: &str| stored.get(name).filter(is_current);
+        let is_fresh = |name: &str| current(name).is_some_and(|it| !self.renewals.is_due(&it.pem));
         let overdue = |name: &str| match self.failures.get(name) {
-            Some(failure) => failure.since.elapsed().checked_sub(failure.pause),
+            Some(failure) => now().duration_since(failure.retry_at).try_into().ok(),
             None => Some(Duration::MAX),
         };
         let Some(name) = due(&acme.names, is_fresh, overdue).cloned() else { return };
 
-        let ordered = timeout(ORDER_MAX, self.order(config, acme, &name)).await;
+        let ordered = timeout(ORDER_MAX, self.order(config, acme, &name, current(&name))).await;
         let late = || {
             let why = format!("the order took longer than {} s", ORDER_MAX.as_secs());
-            Err(Failure::new(REORDER_AFTER, why))
+            Err(Problem::Order(why, None))
         };
 
         match ordered.unwrap_or_else(|_| late()) {
@@ -151,31 +201,37 @@ impl Certificates {
                 self.failures.remove(&name);
                 stored.insert(name, new);
             }
-            Err(failure) => {
+            Err(problem) => {
+                let failure = self.failures.entry(name.clone()).or_default();
+                failure.add(problem, acme);
                 tracing::warn!(name, why = failure.why, "could not order a certificate");
-                self.failures.insert(name, failure);
             }
         }
     }
 
-    async fn order(&self, config: &Config, acme: &Acme, name: &str) -> Result<Stored, Failure> {
-        let early_failure = |why| Failure::new(Duration::from_secs(acme.pace.retry_s), why);
-        let client = dns_client(&RealWorld, config).await.map_err(early_failure)?;
-        let zones = client.zones("").await.map_err(|error| early_failure(chain(&error)))?;
+    async fn order(
+        &self,
+        config: &Config,
+        acme: &Acme,
+        name: &str,
+        old: Option<&Stored>,
+    ) -> Result<Stored, Problem> {
+        let client = dns_client(&RealWorld, config).await.map_err(Problem::Early)?;
+        let zones = client.zones("").await.map_err(|error| Problem::Early(chain(&error)))?;
         let account = account::open(&self.etcd, acme).await;
-        let account = account.map_err(|why| Failure::new(REORDER_AFTER, why))?;
+        let account = account.map_err(|why| Problem::Order(why, None))?;
 
         let zone = zone_of(&zones, name).map(|(zone, _)| zone);
-        let proof = self.choose_proof(acme, &account, zone, name).await.map_err(early_failure)?;
+        let proof = self.choose_proof(acme, &account, zone, name).await.map_err(Problem::Early)?;
 
         tracing::info!(name, ?proof, directory = acme.directory, "ordering a certificate");
-        let pem = acme::order(&account, &client, &zones, name, proof).await.map_err(|error| {
-            Failure { proof: Some(proof), ..Failure::new(REORDER_AFTER, chain(&error)) }
-        })?;
+        let replaces = old.and_then(|old| identifier(&old.pem));
+        let pem = acme::order(&account, &client, &zones, name, proof, replaces).await;
+        let pem = pem.map_err(|error| Problem::Order(chain(&error), Some(proof)))?;
 
         let stored = Stored { directory: acme.directory.clone(), pem, is_superseded: false };
         let written = write(&self.etcd, &format!("{CERTIFICATE_KEYS}{name}"), &stored).await;
-        written.map_err(|why| Failure::new(REORDER_AFTER, why))?;
+        written.map_err(|why| Problem::Order(why, None))?;
         Ok(stored)
     }
 
@@ -187,8 +243,15 @@ impl Certificates {
         zone: Option<&Zone>,
         name: &str,
     ) -> Result<Proof, String> {
+        // The CA would not see a record in a zone that is not delegated.
+        let zone = match zone {
+            Some(zone) if name_servers::is_delegated(zone).await => Some(zone),
+            _ => None,
+        };
         if wildcard_domain(name).is_some() {
-            let no_zone = || "a wildcard needs its DNS zone in your Hetzner project".to_owned();
+            let no_zone = || {
+                "a wildcard needs its DNS zone in your Hetzner project, and delegated".to_owned()
+            };
             return zone.map(|_| Proof::Dns).ok_or_else(no_zone);
         }
 
@@ -199,7 +262,7 @@ impl Certificates {
         };
 
         // After a failure, the other proof is tried, because this node cannot see everything that
-        // stops the CA, such as a firewall in front of the entry or a zone that is not delegated.
+        // stops the CA, such as a firewall in front of the entry.
         let may_use_http = match self.failures.get(name).and_then(|failure| failure.proof) {
             Some(failed) => failed == Proof::Dns,
             None => !name_servers::lack_address(zone, name).await,
@@ -208,11 +271,12 @@ impl Certificates {
         Ok(if is_here { Proof::Http } else { Proof::Dns })
     }
 
-    /// Returns all certificates in etcd, by name.
-    async fn stored(&self) -> Result<BTreeMap<String, Stored>, String> {
+    /// Returns all certificates in etcd, and the failures of the present account.
+    async fn stored(&self) -> Result<(BTreeMap<String, Stored>, Failures), String> {
         let txn = Txn::reading(vec![
             Part::Range(Keys::Prefix(CERTIFICATE_KEYS.to_owned())),
             Part::Names(Keys::One(ACCOUNT_KEY.to_owned())),
+            Part::Range(Keys::One(FAILURES_KEY.to_owned())),
         ]);
         let answer = self.etcd.txn(&txn).await.map_err(|error| error.to_string())?;
         let account = answer.one(1)?.map(|it| it.mod_revision.count());
@@ -224,7 +288,11 @@ impl Certificates {
             let is_superseded = account.is_none_or(|since| kv.mod_revision.count() < since);
             Some((name, Stored { is_superseded, ..stored }))
         };
-        Ok(answer.range(0).unwrap_or_default().iter().filter_map(parse).collect())
+        let certificates = answer.range(0).unwrap_or_default().iter().filter_map(parse).collect();
+
+        let failures = answer.one(2)?.filter(|kv| Some(kv.mod_revision.count()) > account);
+        let failures = failures.and_then(|kv| serde_json::from_str(&kv.value()?).ok());
+        Ok((certificates, failures.unwrap_or_default()))
     }
 }
 
@@ -239,19 +307,6 @@ fn due(
     let lacking = names.iter().filter(|name| !is_fresh(name));
     let due = lacking.filter_map(|name| Some((overdue(name)?, name)));
     due.max_by_key(|(since, _)| *since).map(|(_, name)| name)
-}
-
-/// Returns the remaining fraction of a certificate's lifetime: 0 if it has expired or cannot be
-/// parsed.
-fn life_left(pem: &str) -> f64 {
-    let Ok(der) = CertificateDer::from_pem_slice(pem.as_bytes()) else { return 0.0 };
-    let Ok((_, certificate)) = x509_parser::parse_x509_certificate(&der) else { return 0.0 };
-    let validity = certificate.validity();
-    let (begin, end) = (validity.not_before.timestamp(), validity.not_after.timestamp());
-
-    let seconds = |from: i64, to: i64| Duration::from_secs(u64::try_from(to - from).unwrap_or(0));
-    let life = seconds(begin, end).max(Duration::from_secs(1));
-    seconds(now().as_second(), end).div_duration_f64(life)
 }
 
 /// Loads a certificate into the running HAProxy, without closing connections, and stores it for the
@@ -286,6 +341,23 @@ async fn install(acme: &Acme, name: &str, pem: &str) -> Result<(), String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// Source: "Consecutive Authorization Failures" in Let's Encrypt's rate limits.
+    #[test]
+    fn a_year_of_failed_orders_gets_no_name_paused() {
+        let orders = |time: Duration| {
+            let mut waited = Duration::ZERO;
+            let mut count = 0;
+            while waited < time {
+                count += 1;
+                waited += REORDER.after(count);
+            }
+            count
+        };
+        assert_eq!(orders(Duration::from_hours(1)), 3);
+        assert_eq!(orders(Duration::from_hours(24)), 7);
+        assert!(orders(Duration::from_hours(24 * 365)) < 1152);
+    }
 
     #[test]
     fn a_name_that_cannot_be_validated_does_not_block_others() {

@@ -93,13 +93,14 @@ async fn client(
     action_max: Duration,
 ) -> Result<Client, String> {
     let policy = RetryPolicy {
+        // The loops try again, with growing pauses.
+        tries_max: 4,
         connect_max: Duration::from_secs(1),
         answer_max: Duration::from_secs(3),
         total_max: Duration::from_secs(10),
         action_max,
         pause_min: Duration::from_millis(100),
         pause_max: Duration::from_secs(1),
-        is_urgent: true,
         ..RetryPolicy::default()
     };
 

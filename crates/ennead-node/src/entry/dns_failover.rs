@@ -24,6 +24,9 @@ pub(super) struct Records {
     sites: Sites,
     /// Checks until the next read of the records.
     until_read: u32,
+    /// Failed corrections in a row, and the last error.
+    failures: u32,
+    error: Option<String>,
 }
 
 impl Records {
@@ -62,14 +65,22 @@ impl Records {
 
         if self.until_read > 0 {
             self.until_read -= 1;
-            return Ok(());
+        } else {
+            self.error = self.correct_all(config, zone).await.err();
+            self.failures = if self.error.is_some() { self.failures + 1 } else { 0 };
+            self.until_read = match self.failures {
+                0 => READ_EVERY,
+                failures => (2_u32.saturating_pow(failures - 1) - 1).min(READ_EVERY),
+            };
         }
+        self.error.clone().map_or(Ok(()), Err)
+    }
 
+    async fn correct_all(&self, config: &Config, zone: &standby::Zone<'_>) -> Result<(), String> {
         let client = super::cloud::dns_client(zone.world, config).await?;
         for record in &config.records {
             self.correct(&client, record).await.map_err(|error| crate::problem::chain(&error))?;
         }
-        self.until_read = READ_EVERY;
         Ok(())
     }
 

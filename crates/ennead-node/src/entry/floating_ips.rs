@@ -20,6 +20,7 @@ use super::probe::answers;
 use super::standby::Zone;
 use super::status::Board;
 use super::watch::Watch;
+use crate::backoff::Backoff;
 use crate::problem::chain;
 use crate::world::{RealWorld, World};
 
@@ -30,8 +31,10 @@ const STATE_EVERY: Duration = Duration::from_millis(200);
 pub(super) const MASTER_EVERY: Duration = Duration::from_secs(10);
 /// How often a backup checks the same.
 const BACKUP_EVERY: Duration = Duration::from_secs(30);
-/// Pause after a master's failed check.
-const RETRY_AFTER: Duration = Duration::from_secs(1);
+/// Pause after a failed check. A refused assignment takes several of the project's requests.
+const RETRY: Backoff = Backoff { first: Duration::from_secs(1), longest: Duration::from_secs(30) };
+/// Failed checks before that pause grows: a server stays locked for some seconds after a fence.
+const HURRIED: u32 = 10;
 /// Timeout for checking all addresses and moving them if necessary.
 pub(super) const CHECK_MAX: Duration = Duration::from_mins(2);
 
@@ -78,6 +81,7 @@ pub(super) async fn keep(config: &Config, watch: &Watch<'_>, zone: &Zone<'_>, bo
     let mut in_role = Stopwatch::start();
     let mut silent = vec![0; config.addresses.len()];
     let (mut last_check, mut interval) = (Stopwatch::start(), Duration::ZERO);
+    let mut failures = 0_u32;
 
     loop {
         let is_master = is_elected(watch.world, config) && !watch.tracker().yields();
@@ -98,9 +102,13 @@ pub(super) async fn keep(config: &Config, watch: &Watch<'_>, zone: &Zone<'_>, bo
             let round =
                 check_addresses(config, watch, zone, master_since, is_promoted, &mut silent);
             let result = board.round("the floating IP", CHECK_MAX, round).await;
+            if is_promoted || result.is_some() {
+                failures = 0;
+            }
+            failures += u32::from(result.is_none());
             interval = match (is_master, result) {
                 (true, Some(())) => MASTER_EVERY,
-                (true, None) => RETRY_AFTER,
+                (true, None) => RETRY.after(failures.saturating_sub(HURRIED)),
                 (false, _) => BACKUP_EVERY,
             };
             last_check = Stopwatch::start();

@@ -11,6 +11,7 @@
 //! dns_failover.rs  the leader keeps lost sites out of DNS; sites.rs decides
 //! cloud.rs         moves floating IPs, with a token or through token_proxy.rs  each load balancer
 //! certificate.rs   the leader orders certificates with acme.rs, all nodes load them
+//! renewal.rs       asks the CA when to renew each
 //! account.rs       the account with the CA, which a lockout replaces
 //! challenge.rs     all answer the CA's HTTP challenges
 //! name_servers.rs  waits until the record of a DNS challenge is public
@@ -31,6 +32,7 @@ mod health;
 mod leader;
 mod name_servers;
 mod probe;
+mod renewal;
 mod sites;
 mod standby;
 mod status;

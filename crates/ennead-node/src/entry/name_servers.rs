@@ -50,6 +50,21 @@ pub(super) async fn lack_address(zone: &Zone, name: &str) -> bool {
     answers.iter().any(|(_, answer)| answer.as_ref().is_some_and(Vec::is_empty))
 }
 
+/// Returns false only if public DNS names none of the zone's name servers.
+pub(super) async fn is_delegated(zone: &Zone) -> bool {
+    let servers = &zone.authoritative_nameservers;
+    let is_assigned = |record: &Record| match &record.data {
+        RData::NS(server) => servers
+            .assigned
+            .iter()
+            .any(|it| Name::from_ascii(it).is_ok_and(|it| it.eq_ignore_root(server))),
+        _ => false,
+    };
+    let answer = exchange(&dns::resolvers(), &zone.name, RecordType::NS).await;
+    servers.delegation_status == "valid"
+        || answer.is_none_or(|it| it.answers.iter().any(is_assigned))
+}
+
 async fn ask_all<'z>(
     zone: &'z Zone,
     name: &str,
@@ -63,10 +78,13 @@ async fn ask_all<'z>(
 async fn ask(server: &str, name: &str, kind: RecordType) -> Option<Vec<Record>> {
     let addresses = lookup_host((server, 53)).await.ok()?;
     let addresses: Vec<SocketAddr> = addresses.filter(SocketAddr::is_ipv4).collect();
-
-    let mut query = Message::new(rand::random(), MessageType::Query, OpCode::Query);
-    query.add_query(Query::query(Name::from_ascii(format!("{name}.")).ok()?, kind));
-
-    let answer = Message::from_vec(&dns::ask(&addresses, &query.to_vec().ok()?).await?).ok()?;
+    let answer = exchange(&addresses, name, kind).await?;
     answer.metadata.authoritative.then_some(answer.answers)
+}
+
+async fn exchange(servers: &[SocketAddr], name: &str, kind: RecordType) -> Option<Message> {
+    let mut query = Message::new(rand::random(), MessageType::Query, OpCode::Query);
+    query.metadata.recursion_desired = true;
+    query.add_query(Query::query(Name::from_ascii(format!("{name}.")).ok()?, kind));
+    Message::from_vec(&dns::ask(servers, &query.to_vec().ok()?).await?).ok()
 }

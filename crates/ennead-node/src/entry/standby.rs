@@ -18,6 +18,7 @@ use super::health::{Health, count};
 use super::probe::{is_alive, probe};
 use super::status::Board;
 use super::watch::{Watch, sees_primary};
+use crate::backoff::Backoff;
 use crate::etcd::{Etcd, EtcdError, Keys, Part, Renewal, Txn};
 use crate::world::World;
 
@@ -31,7 +32,10 @@ const START_AFTER: Duration = Duration::from_secs(15);
 /// addresses. A node that has died with the primary stays a member for fewer.
 const GIVE_UP_AFTER: u32 = 15;
 /// How long a standby leaves addresses to the others after it has failed to take one.
-const REST_AFTER_FAILURE: Duration = Duration::from_secs(20);
+const REST_AFTER_FAILURE: Backoff =
+    Backoff { first: Duration::from_secs(20), longest: Duration::from_mins(2) };
+/// The pause after a failed check of an address.
+const RETRY: Backoff = Backoff { first: ROUND_EVERY, longest: Duration::from_mins(1) };
 /// The same after it has lost its membership with a borrowed address. A flood may have followed
 /// that address, and must not be led from site to site for ever.
 const REST_AFTER_DROP: Duration = Duration::from_mins(10);
@@ -50,6 +54,8 @@ struct State {
     seen: Option<(Members, Stopwatch)>,
     /// Since when, and for how long, this node is no standby.
     rest: Option<(Stopwatch, Duration)>,
+    /// Failed attempts in a row to take an address.
+    failures: u32,
 }
 
 /// What this load balancer knows about the others in its network zone.
@@ -174,12 +180,20 @@ impl<'a> Zone<'a> {
     async fn stand_by(&self, address: &Address, board: &Board) {
         pause_for(START_AFTER).await;
         let task = format!("the floating IP {} of another site", address.ip);
+        let mut failures = 0;
         loop {
-            board.round(&task, CHECK_MAX, self.check(address)).await;
+            let checked = board.round(&task, CHECK_MAX, self.check(address)).await;
             board.change(|status| status.borrowed = self.borrowed());
-            pause_for(if is_here(self.world, address.ip) { MASTER_EVERY } else { ROUND_EVERY })
-                .await;
+            count(&mut failures, checked.is_none());
+            let usual = if is_here(self.world, address.ip) { MASTER_EVERY } else { ROUND_EVERY };
+            pause_for(usual.max(RETRY.after(failures))).await;
         }
+    }
+
+    fn rest_after_failure(&self) {
+        let failures = self.state().failures + 1;
+        self.state().failures = failures;
+        self.rest(REST_AFTER_FAILURE.after(failures));
     }
 
     /// The address is on this node's interface only while the node takes or holds it. Otherwise,
@@ -198,8 +212,7 @@ impl<'a> Zone<'a> {
         }
 
         // Before the last check, because reading the token waits for the disk.
-        let cloud =
-            Cloud::new(world, config).await.inspect_err(|_| self.rest(REST_AFTER_FAILURE))?;
+        let cloud = Cloud::new(world, config).await.inspect_err(|_| self.rest_after_failure())?;
 
         // A load balancer whose daemon restarts is no member, but still serves.
         let report = probe(world, address.ip).await;
@@ -210,7 +223,9 @@ impl<'a> Zone<'a> {
         }
 
         configure(world, config, address.ip).await?;
-        take(world, config, &cloud, address).await.inspect_err(|_| self.rest(REST_AFTER_FAILURE))
+        take(world, config, &cloud, address).await.inspect_err(|_| self.rest_after_failure())?;
+        self.state().failures = 0;
+        Ok(())
     }
 
     fn is_borrower(&self, address: Ipv4Addr) -> bool {

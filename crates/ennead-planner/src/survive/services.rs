@@ -11,8 +11,10 @@ use super::outcome::{Outcome, Reason, Verdict};
 use super::pods;
 use super::set::Servers;
 
-/// Seconds until an application runs again on another worker. This is the goal for the lab.
-const VOLUME_MOVE_S: u32 = 60;
+/// Seconds to find a worker dead, to switch it off, and to start a replica on another.
+const WORKER_CHANGE_S: u32 = 45;
+/// Seconds to detach a volume and to attach it. A server attaches one at a time, in up to 30 s.
+const VOLUME_MOVE_S: u32 = 35;
 /// Seconds between two backups of a volume.
 const VOLUME_BACKUP_S: u32 = 3600;
 
@@ -95,7 +97,10 @@ fn place_volumes(fleet: &Fleet, options: &Options) -> Option<PlacedService> {
         backups: servers(fleet, backups),
     };
     let (name, servers) = ("applications with volumes".to_owned(), workers.iter().collect());
-    Some(PlacedService { name, servers, needs, after_s: VOLUME_MOVE_S, promised: false })
+    // All of them may be on the worker that is lost.
+    let after_s =
+        WORKER_CHANGE_S + VOLUME_MOVE_S * u32::try_from(fleet.app_volumes().len()).ok()?;
+    Some(PlacedService { name, servers, needs, after_s, promised: false })
 }
 
 /// Returns the seconds of unsynced writes that each persistent volume may lose in a power cut.

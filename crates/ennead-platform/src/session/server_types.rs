@@ -51,7 +51,7 @@ pub async fn check_spec_live(global: &Global) -> Result<Checked, CommandError> {
 
 /// Returns the cloud's server types; `None` if it cannot be asked, so that the findings stand.
 async fn offered(global: &Global) -> Option<Vec<ServerType>> {
-    let text = files::read_text(&global.spec).ok()??;
+    let text = ennead_host::input::settings(&global.spec).ok()??;
     let access = cloud_access(global, &parse_cloud(&text, Catalogue::embedded())?).ok()?;
     access.client().ok()?.server_types().await.ok()
 }

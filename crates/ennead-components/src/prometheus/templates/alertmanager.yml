@@ -12,12 +12,31 @@ route:
     - matchers: [alertname = Heartbeat]
       receiver: heartbeat
       repeat_interval: 50s
+{%- if slack.is_some() %}
+    # Slack takes one message a second, and a refusal counts as a failure. So one message has all alerts of a severity.
+{%- for (severity, matchers, repeat) in self::SLACK_ROUTES if options.sends("slack", severity) %}
+    - matchers: [{{ matchers }}]
+      receiver: slack-{{ severity }}
+      group_by: [severity]
+      group_interval: 15s
+      repeat_interval: {{ repeat }}
+      continue: true
+{%- endfor %}
+{%- endif %}
+{%- if pagerduty.is_some() %}
+    # A repetition joins the open incident, or opens one after `ennead node incidents` has resolved it.
+    - matchers: [severity = critical]
+      receiver: pagerduty
+      repeat_interval: 110s
+      continue: true
+{%- endif %}
     # Events: no message is sent when they end.
     - matchers: [severity = info]
       receiver: info
     - matchers: [severity = critical]
       receiver: critical
       repeat_interval: 1h
+    - receiver: warning
 
 inhibit_rules:
   # A node that is down is one alert, not one for each of its services.
@@ -59,24 +78,15 @@ receivers:
         send_resolved: {{ resolved }}
 {%- endfor %}
 {%- endif %}
-{%- if let Some(url) = slack && options.sends("slack", receiver) %}
-    slack_configs:
-      - api_url: '{{ url }}'
-        send_resolved: {{ resolved }}
-        title: '[{{ platform }}] {% raw %}{{ .Status | toUpper }}: {{ .CommonLabels.alertname }}{% endraw %}'
-        text: '{% raw %}{{ range .Alerts }}{{ .Annotations.summary }}. {{ .Annotations.runbook }}{{ "\n" }}{{ end }}{% endraw %}'
-{%- endif %}
-{%- if let Some(key) = pagerduty && *receiver == "critical" %}
-    pagerduty_configs:
-      - routing_key: '{{ key }}'
-        severity: critical
-        description: '[{{ platform }}] {% raw %}{{ .CommonAnnotations.summary }}{% endraw %}'
-{%- endif %}
 {%- if let Some(email) = options.email && options.sends("email", receiver) %}
     email_configs:
       - to: '{{ email.to }}'
         from: '{{ email.from }}'
         smarthost: '{{ email.server }}'
+{%- if email.server.ends_with(":465") %}
+        # The connection begins with TLS, and this would demand STARTTLS too.
+        require_tls: false
+{%- endif %}
         hello: '{{ email.greeting() }}'
         headers:
           Subject: '[{{ platform }}] {% raw %}{{ if eq .Status "resolved" }}Resolved: {{ end }}{{ .CommonAnnotations.summary }}{% endraw %}'
@@ -86,4 +96,20 @@ receivers:
         auth_password_file: {{ self::MAIL_PASSWORD_PATH }}
 {%- endif %}
 {%- endif %}
+{%- if let Some(url) = slack && options.sends("slack", receiver) %}
+  - name: slack-{{ receiver }}
+    slack_configs:
+      - api_url: '{{ url }}'
+        send_resolved: {{ resolved }}
+        title: '[{{ platform }}] {% raw %}{{ .Status | toUpper }}: {{ with .CommonLabels.alertname }}{{ . }}{{ else }}several alerts{{ end }}{% endraw %}'
+        text: '{% raw %}{{ range .Alerts.Firing }}{{ .Annotations.summary }}. {{ .Annotations.runbook }}{{ "\n" }}{{ end }}{{ range .Alerts.Resolved }}Resolved: {{ .Annotations.summary }}{{ "\n" }}{{ end }}{% endraw %}'
+{%- endif %}
 {%- endfor %}
+{%- if let Some(key) = pagerduty %}
+  - name: pagerduty
+    pagerduty_configs:
+      - routing_key: '{{ key }}'
+        url: '{{ options.pagerduty_url() }}'
+        severity: critical
+        description: '[{{ platform }}] {% raw %}{{ .CommonAnnotations.summary }}{% endraw %}'
+{%- endif %}

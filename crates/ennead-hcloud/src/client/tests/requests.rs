@@ -183,3 +183,13 @@ async fn rules_that_the_cloud_spells_differently_are_not_set_forever() {
     assert!(error.to_string().contains("22-22"), "{error}");
     assert_eq!(api.requests().iter().filter(|it| it.contains("set_rules")).count(), 4);
 }
+
+/// Source: "List RRSets" in the API's reference, which answers `incorrect_zone_mode` for them.
+#[tokio::test]
+async fn secondary_zones_are_like_zones_outside_the_project() {
+    let zone = |id, mode| json!({ "id": id, "name": mode, "mode": mode, "labels": {} });
+    let zones = ok(json!({ "zones": [zone(1, "secondary"), zone(2, "primary")] }));
+    let api = Scripted::start(vec![("GET /zones", vec![zones])]).await;
+    let zones = api.client().zones("").await.unwrap();
+    assert_eq!(zones.iter().map(|zone| zone.id).collect::<Vec<_>>(), [2]);
+}

@@ -1,6 +1,7 @@
 //! Executes the steps that move volumes, while this guard holds the lock.
 //!
-//! 1. **Take the lock** in etcd. If this guard dies, the lock expires after [`LOCK_TIME`].
+//! 1. **Take the lock** in etcd, and renew it before each step: one attachment takes up to 30 s.
+//!    If this guard dies, the lock expires after [`LOCK_TIME`].
 //! 2. **Fence** the dead worker: count the fence in etcd, request the power-off, and wait until the
 //!    cloud confirms it. If the guard dies between the count and the request, no guard repeats the
 //!    request until that count has expired.
@@ -26,6 +27,7 @@ use ennead_model::{NodeName, VolumeName};
 
 use super::Watch;
 use super::records::LOCK_TIME;
+use crate::etcd::Renewal;
 use crate::guard::cloud::status_of;
 use crate::problem::chain;
 use crate::world::World;
@@ -57,15 +59,24 @@ impl Watch<'_> {
             return Ok(());
         }
 
-        let locked = Stopwatch::start();
         let Some(lease) = self.lock().await.map_err(|error| chain(&error))? else { return Ok(()) };
-        let left = || LOCK_TIME.saturating_sub(LOCK_MARGIN).saturating_sub(locked.elapsed());
-        let moved = timeout(left(), self.take_steps(left)).await;
+        let mut detached = BTreeSet::new();
+        loop {
+            let locked = Stopwatch::start();
+            let renewal = self.tasks.store.etcd.renew(lease).await;
+            if renewal.map_err(|error| chain(&error))? == Renewal::Gone {
+                return Err("the lock has expired".to_owned());
+            }
+            let left = || LOCK_TIME.saturating_sub(LOCK_MARGIN).saturating_sub(locked.elapsed());
+            let taken = timeout(left(), self.take_step(&client, &mut detached, left)).await;
 
-        // After a timeout, a request may still be on its way, so the lock has to expire.
-        let moved = moved.ok_or("the cloud is slow, so the next guard continues")?;
-        self.tasks.store.revoke(lease).await;
-        moved
+            // After a timeout, a request may still be on its way, so the lock has to expire.
+            let taken = taken.ok_or("the cloud is slow, so the next guard continues")?;
+            if taken != Ok(true) {
+                self.tasks.store.revoke(lease).await;
+                return taken.map(drop);
+            }
+        }
     }
 
     async fn client(&self, policy: RetryPolicy) -> Result<Client, String> {
@@ -73,53 +84,52 @@ impl Watch<'_> {
         world.cloud(&cloud.endpoint, &world.cloud_token(&cloud.token).await?, policy)
     }
 
-    async fn take_steps(&self, left: impl Fn() -> Duration + Copy) -> Result<(), String> {
-        let client = self.client(RetryPolicy::default()).await?;
+    /// Returns whether there was a step to take.
+    async fn take_step(
+        &self,
+        client: &Client,
+        detached: &mut BTreeSet<VolumeName>,
+        left: impl Fn() -> Duration,
+    ) -> Result<bool, String> {
         // A server that refuses a detach may be starting again, so its status is checked before a
         // retry.
         let once = self.client(RetryPolicy { tries_max: 1, ..RetryPolicy::default() }).await?;
-        let mut detached = BTreeSet::new();
 
-        loop {
-            let mut state = self.observe(&client).await?;
-            for (name, volume) in &mut state.volumes {
-                if detached.contains(name) {
-                    volume.is_abandoned = true;
-                }
-            }
-            let Some(step) = self.step(&state) else { return Ok(()) };
-            // A guard that was stalled must not act on outdated data.
-            if left().is_zero() {
-                return Err("the lock has expired".to_owned());
-            }
-
-            let server = |worker: &NodeName| state.workers[worker].server;
-            match step {
-                Step::Fence(worker) => self.fence(&worker, server(&worker), left).await?,
-                Step::Detach(volume, worker) => {
-                    tracing::info!(%volume, %worker, "detaching it, because the worker is off");
-                    let detach =
-                        once.ensure_volume_off(state.volumes[&volume].id, server(&worker).0);
-                    let (result, ()) =
-                        tokio::join!(detach, forget_pods(&*self.tasks.world, &worker, &volume));
-                    result.map_err(|error| chain(&error))?;
-                    detached.insert(volume);
-                }
-                Step::PowerOn(worker) => {
-                    client
-                        .ensure_running(server(&worker).0)
-                        .await
-                        .map_err(|error| chain(&error))?;
-                    tracing::info!(%worker, "switched it on again");
-                }
-                Step::Attach(volume, worker) => {
-                    let attached =
-                        client.ensure_volume_at(state.volumes[&volume].id, server(&worker).0);
-                    attached.await.map_err(|error| chain(&error))?;
-                    tracing::info!(%volume, %worker, "attached it");
-                }
+        let mut state = self.observe(client).await?;
+        for (name, volume) in &mut state.volumes {
+            if detached.contains(name) {
+                volume.is_abandoned = true;
             }
         }
+        let Some(step) = self.step(&state) else { return Ok(false) };
+        // A guard that was stalled must not act on outdated data.
+        if left().is_zero() {
+            return Err("the lock has expired".to_owned());
+        }
+
+        let server = |worker: &NodeName| state.workers[worker].server;
+        match step {
+            Step::Fence(worker) => self.fence(&worker, server(&worker), left).await?,
+            Step::Detach(volume, worker) => {
+                tracing::info!(%volume, %worker, "detaching it, because the worker is off");
+                let detach = once.ensure_volume_off(state.volumes[&volume].id, server(&worker).0);
+                let (result, ()) =
+                    tokio::join!(detach, forget_pods(&*self.tasks.world, &worker, &volume));
+                result.map_err(|error| chain(&error))?;
+                detached.insert(volume);
+            }
+            Step::PowerOn(worker) => {
+                client.ensure_running(server(&worker).0).await.map_err(|error| chain(&error))?;
+                tracing::info!(%worker, "switched it on again");
+            }
+            Step::Attach(volume, worker) => {
+                let attached =
+                    client.ensure_volume_at(state.volumes[&volume].id, server(&worker).0);
+                attached.await.map_err(|error| chain(&error))?;
+                tracing::info!(%volume, %worker, "attached it");
+            }
+        }
+        Ok(true)
     }
 
     fn step(&self, state: &State) -> Option<Step> {

@@ -15,7 +15,7 @@ use crate::problem::chain;
 
 /// How long a vote lasts unless it is written again, in seconds.
 const VOTE_S: u64 = 8;
-/// How long one guard may move volumes before another takes over.
+/// How long one step of a guard may take before another guard takes over.
 pub(super) const LOCK_TIME: Duration = Duration::from_mins(1);
 
 impl Watch<'_> {

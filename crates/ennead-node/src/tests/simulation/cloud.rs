@@ -19,8 +19,10 @@ use super::state::{Power, State};
 
 /// The requests that a project may make in an hour. One is refilled each second.
 const LIMIT: u64 = 3_600;
-/// How long every action takes.
+/// How long every other action takes.
 const ACTION: Duration = Duration::from_secs(1);
+/// The longest normal time, according to commit d1429e9 of the official CSI driver.
+const ATTACHMENT: Duration = Duration::from_secs(30);
 
 #[derive(Clone)]
 enum Effect {
@@ -42,6 +44,9 @@ pub(super) struct Cloud {
     pub(super) fenced: Vec<NodeId>,
     pub(super) budget: u64,
     pub(super) lowest_budget: u64,
+    /// The status and the code with which requests are refused, and those of which method.
+    pub(super) refusal: Option<(u16, &'static str, &'static [&'static str])>,
+    pub(super) requests: u64,
     refilled_at_s: u64,
     /// The end of each action by its ID, and its effect until then.
     actions: Vec<(Duration, Option<Effect>)>,
@@ -61,6 +66,8 @@ impl Cloud {
             fenced: Vec::new(),
             budget: LIMIT,
             lowest_budget: LIMIT,
+            refusal: None,
+            requests: 0,
             refilled_at_s: 0,
             actions: Vec::new(),
         }
@@ -159,7 +166,9 @@ impl State {
             _ => panic!("the model of the cloud lacks {}", request.path),
         };
 
-        self.cloud.actions.push((self.now + ACTION, Some(effect)));
+        let time =
+            if matches!(effect, Effect::MoveVolume(_, Some(_))) { ATTACHMENT } else { ACTION };
+        self.cloud.actions.push((self.now + time, Some(effect)));
         json!({ "action": self.action(self.cloud.actions.len() - 1) })
     }
 
@@ -204,8 +213,18 @@ impl State {
             (429, json!({ "error": { "code": "rate_limit_exceeded", "message": "" } }))
         } else {
             self.cloud.budget -= 1;
-            (200, self.answer(request))
+            match self
+                .cloud
+                .refusal
+                .filter(|(.., methods)| methods.contains(&request.method.as_str()))
+            {
+                Some((status, code, _)) => {
+                    (status, json!({ "error": { "code": code, "message": "" } }))
+                }
+                None => (200, self.answer(request)),
+            }
         };
+        self.cloud.requests += 1;
         self.cloud.lowest_budget = self.cloud.lowest_budget.min(self.cloud.budget);
 
         let mut headers = HeaderMap::new();

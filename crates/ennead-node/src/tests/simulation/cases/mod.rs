@@ -2,6 +2,7 @@
 
 mod half_dead;
 mod matrix;
+mod slow_cloud;
 mod stories;
 
 use std::time::Duration;

@@ -180,7 +180,7 @@ async fn a_worker_with_volumes_is_not_fenced_if_that_is_forbidden_for_the_primar
         platform.state().pause_patroni();
 
         platform.cause(worker, Fault::Hang);
-        platform.run_for(seconds(40)).await;
+        platform.run_for(seconds(70)).await;
 
         let fenced = platform.state().cloud.fenced.clone();
         platform.expect(fenced.contains(&worker) == is_fenced, &format!("fenced: {is_fenced}"));
