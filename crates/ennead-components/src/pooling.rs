@@ -1,5 +1,9 @@
-//! What PostgreSQL and its two connection poolers agree on.
+//! What PostgreSQL, its two connection poolers and the ways to them agree on.
 
+/// The load balancers' port for reads, which connects to the replicas.
+pub const READ_PORT: u16 = 5001;
+/// Their port for writes without the pooler: sessions keep their locks, settings and notifications.
+pub const DIRECT_PORT: u16 = 5002;
 /// The port for clients of `pgbouncer`, which runs beside each instance.
 pub(crate) const PGBOUNCER_PORT: u16 = 6432;
 /// The port of `pooler` on which a database node holds its clients, for as long as the node's

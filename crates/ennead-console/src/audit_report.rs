@@ -1,8 +1,9 @@
 //! One page for a manager or an auditor. It needs no other file.
 
 use askama::Template;
+use serde::Serialize;
 
-#[derive(Debug, Template)]
+#[derive(Debug, Serialize, Template)]
 #[template(path = "report.html")]
 pub struct Report {
     pub platform: String,
@@ -10,7 +11,7 @@ pub struct Report {
     pub sections: Vec<Section>,
 }
 
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, Serialize)]
 pub struct Section {
     pub title: &'static str,
     /// What the table shows, and where it comes from.

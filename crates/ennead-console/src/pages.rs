@@ -22,11 +22,12 @@ pub enum Page {
     Apps,
     Data,
     Availability,
+    Events,
 }
 
 impl Page {
-    pub const ALL: [Self; 5] =
-        [Self::Platform, Self::Trial, Self::Apps, Self::Data, Self::Availability];
+    pub const ALL: [Self; 6] =
+        [Self::Platform, Self::Trial, Self::Apps, Self::Data, Self::Availability, Self::Events];
 
     pub(crate) fn path(self) -> &'static str {
         match self {
@@ -35,6 +36,7 @@ impl Page {
             Self::Apps => "/apps",
             Self::Data => "/data",
             Self::Availability => "/availability",
+            Self::Events => "/events",
         }
     }
 
@@ -45,6 +47,7 @@ impl Page {
             Self::Apps => "Applications",
             Self::Data => "Data",
             Self::Availability => "Availability",
+            Self::Events => "Events",
         }
     }
 
@@ -56,11 +59,14 @@ impl Page {
             Self::Trial => return trial(&model.platform, &model.trial),
             Self::Apps => (AppsPage { it: &model.apps }.render(), observed.apps),
             Self::Data => (DataPage { it: data, sections: &data.queries }.render(), observed.data),
-            Self::Availability => {
-                (AvailabilityPage { sections: &model.availability }.render(), observed.availability)
-            }
+            Self::Availability => (self.tables(&model.availability), observed.availability),
+            Self::Events => (self.tables(&model.events), observed.events),
         };
         Ok(content? + &Age { observed, is_stale: is_stale(observed) }.render()?)
+    }
+
+    fn tables(self, sections: &[Section]) -> Result<String, askama::Error> {
+        Tables { title: self.name(), sections }.render()
     }
 
     pub(crate) fn whole(self, root: &str, model: &Model) -> Result<String, askama::Error> {
@@ -109,10 +115,10 @@ struct Layout<'a> {
 
 impl Layout<'_> {
     #[expect(clippy::unused_self, reason = "the template calls methods of the page")]
-    fn pages(&self) -> [(&'static str, &'static str); 6] {
-        let [platform, trial, apps, data, availability] =
+    fn pages(&self) -> [(&'static str, &'static str); 7] {
+        let [platform, trial, apps, data, availability, events] =
             Page::ALL.map(|page| (page.path(), page.name()));
-        [platform, apps, data, availability, ("/dashboards", "Dashboards"), trial]
+        [platform, events, apps, data, availability, ("/dashboards", "Dashboards"), trial]
     }
 }
 
@@ -135,8 +141,9 @@ struct Message<'a> {
 }
 
 #[derive(Template)]
-#[template(path = "availability.html")]
-struct AvailabilityPage<'a> {
+#[template(path = "tables.html")]
+struct Tables<'a> {
+    title: &'a str,
     sections: &'a [Section],
 }
 

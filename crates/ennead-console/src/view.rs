@@ -45,7 +45,9 @@ pub struct Model {
     pub data: Data,
     /// The "Availability" page.
     pub availability: Vec<Section>,
-    /// When the last observation for each of those three pages began.
+    /// The "Events" page.
+    pub events: Vec<Section>,
+    /// When the last observation for each of those pages began.
     pub observed: Observed,
     /// Whether the cloud has said where the servers are.
     pub has_addresses: bool,
@@ -57,6 +59,7 @@ pub struct Observed {
     pub apps: Option<Timestamp>,
     pub data: Option<Timestamp>,
     pub availability: Option<Timestamp>,
+    pub events: Option<Timestamp>,
 }
 
 /// What is stored, and how safe it is.

@@ -50,6 +50,6 @@ pub(super) fn read_dockerfile(
     };
 
     let path = resolve("dockerfile", &directory, name)?;
-    let text = files::read_text(&path).or_exit(Exit::Usage)?.unwrap_or_default();
+    let text = ennead_host::input::settings(&path).or_exit(Exit::Usage)?.unwrap_or_default();
     Ok((context, path, text))
 }

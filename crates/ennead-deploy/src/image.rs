@@ -79,7 +79,7 @@ pub(crate) async fn make_all(
 
 /// Returns the local ID of an application's last image, if a build would give the same. Errors are
 /// dropped, because [`make`] then meets them too, and reports them in the applications' order.
-async fn unchanged(
+pub(crate) async fn unchanged(
     global: &Global,
     spec: &Spec,
     app: &App,

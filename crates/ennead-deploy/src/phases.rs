@@ -209,15 +209,18 @@ fn plan_pruning(
 /// Compares the plan with the platform, and returns the result as text. It leaves out the checks
 /// that write: to a bucket, or to the audit log.
 pub async fn dry_run(
+    global: &Global,
     session: &Session,
     mut plan: DeployPlan<'_>,
     options: Options<'_>,
+    json: bool,
 ) -> Result<String, CommandError> {
     let cluster = Cluster::open(session).await?;
     let running = cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
     plan_pruning(session, &listing::deployed(&running), &mut plan, options)?;
 
-    Ok(Preview::of(session, &cluster, &plan).await?.text())
+    let preview = Preview::of(global, session, &cluster, &plan).await?;
+    Ok(if json { preview.json() } else { preview.text() })
 }
 
 /// The phases that change the platform, under its lock.

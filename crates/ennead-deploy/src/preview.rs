@@ -1,21 +1,24 @@
 //! Shows the plan of a deploy as text, in the style of `ennead plan`.
 //!
-//! It only reads, and it builds nothing, so it never knows whether an image has changed. The text
-//! names settings, but contains no secrets.
+//! It only reads, and builds nothing. The text names settings and secrets, but has no values.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_components::kubernetes::apps::Origin;
-use ennead_model::{App, AppSource, RunningApp, Step};
+use ennead_model::{App, AppName, AppSource, RunningApp, Step};
 use ennead_platform::session::Session;
-use ennead_platform::volumes;
+use ennead_platform::{Global, volumes};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
+use serde::Serialize;
+use serde_json::json;
 
 use super::cluster::Cluster;
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects};
 use super::plan::{DeployPlan, comes_first};
 use super::settings::Settings;
-use super::{deploy, prune, release, routes};
+use super::{deploy, image, prune, release, routes};
 
 /// A plan, and the state of the platform that it would apply to.
 pub(crate) struct Preview<'a> {
@@ -32,9 +35,12 @@ pub(crate) struct Preview<'a> {
     pub(super) to_prune: Vec<RunningApp>,
     /// The changes to nodes and DNS records.
     pub(super) steps: Vec<Step>,
+    /// The applications whose last image a build would give again.
+    pub(super) unchanged: BTreeSet<&'a AppName>,
 }
 
 /// A line of the text.
+#[derive(Serialize)]
 struct Row {
     /// `+` adds, `~` changes and `-` removes.
     mark: char,
@@ -52,6 +58,7 @@ impl<'a> Preview<'a> {
     /// Observes the platform. Fails if it finds something that would stop the deploy even after
     /// `up`.
     pub(crate) async fn of(
+        global: &Global,
         session: &'a Session,
         cluster: &Cluster,
         plan: &'a DeployPlan<'a>,
@@ -81,15 +88,31 @@ impl<'a> Preview<'a> {
         let settings = plan.apps.iter().map(|app| deploy::settings(session, app));
         let settings = settings.collect::<Result<_, _>>()?;
         let spec = session.spec();
-        Ok(Self { spec, plan, left_to_up, running, settings, pending_files, to_prune, steps })
+
+        let mut unchanged = BTreeSet::new();
+        for &app in &plan.apps {
+            let image = Box::pin(image::unchanged(global, spec, app, Some(session.vault()))).await;
+            unchanged.extend(image.map(|_| &app.name));
+        }
+        Ok(Self {
+            spec,
+            plan,
+            left_to_up,
+            running,
+            settings,
+            pending_files,
+            to_prune,
+            steps,
+            unchanged,
+        })
     }
 
-    /// Returns the text, with a section for each phase that has something to do.
-    pub(crate) fn text(&self) -> String {
+    /// Returns the rows of each phase.
+    fn sections(&self) -> [(&'static str, Vec<Row>); 7] {
         let step = |step: &Step| Row::new('~', step.summary(), &step.why);
         let pruned = |app: &RunningApp| Row::new('-', &app.name, "its data and secrets stay");
         let first = self.left_to_up.iter().map(|(name, action)| Row::new('+', name, action));
-        let sections = [
+        [
             ("first run `ennead up`, which will", first.collect()),
             ("build", self.builds()),
             ("migrate", self.migrations()),
@@ -97,10 +120,18 @@ impl<'a> Preview<'a> {
             ("routes, compared with each application's last deploy", self.routes()),
             ("nodes and DNS", self.steps.iter().map(step).collect()),
             ("prune", self.to_prune.iter().map(pruned).collect()),
-        ];
+        ]
+    }
 
+    pub(crate) fn json(&self) -> String {
+        let phase = |(phase, changes)| json!({ "phase": phase, "changes": changes });
+        format!("{:#}", json!(self.sections().map(phase)))
+    }
+
+    /// Returns the text, with a section for each phase that has something to do.
+    pub(crate) fn text(&self) -> String {
         let mut lines = vec![format!("plan for {}", self.spec.platform)];
-        for (title, rows) in sections {
+        for (title, rows) in self.sections() {
             let Some(width) = rows.iter().map(|row| row.name.len()).max() else { continue };
             lines.push(format!("\n{title} ({})", rows.len()));
             for Row { mark, name, detail } in rows {
@@ -113,6 +144,9 @@ impl<'a> Preview<'a> {
     fn builds(&self) -> Vec<Row> {
         let mut rows = Vec::new();
         for (index, app) in self.plan.apps.iter().enumerate() {
+            if self.unchanged.contains(&app.name) {
+                continue;
+            }
             let same = self.plan.apps[..index].iter().find(|other| app.shares_image_with(other));
             let detail = match (same, &app.source) {
                 (Some(other), _) => format!("use the image of {}", other.name),
@@ -228,9 +262,17 @@ impl<'a> Preview<'a> {
 
 /// Returns the names of what has changed since an operator's last deploy.
 fn changes(stored: &Settings, wanted: &Settings) -> Vec<String> {
+    let differing = |old: &BTreeMap<String, String>, new: &BTreeMap<String, String>| {
+        let names = old.keys().chain(new.keys()).filter(|name| old.get(*name) != new.get(*name));
+        names.cloned().collect::<BTreeSet<_>>()
+    };
     let mut names = stored.changed_keys(&wanted.app);
+    names.retain(|key| key != "environment");
+    let mut variables = differing(&stored.app.environment, &wanted.app.environment);
+    variables.extend(differing(&stored.secrets, &wanted.secrets));
+    names.extend(variables);
+
     for (name, differs) in [
-        ("values of secrets or files", stored.secrets != wanted.secrets),
         ("host name", stored.host != wanted.host),
         ("home site", stored.home != wanted.home),
         ("the platform's CA", stored.authorities != wanted.authorities),

@@ -276,6 +276,7 @@ async fn preview<'a>(wanted: &'a Spec, plan: &'a DeployPlan<'a>, generation: u64
         pending_files: Vec::new(),
         to_prune: Vec::new(),
         steps: Vec::new(),
+        unchanged: BTreeSet::new(),
     }
 }
 

@@ -21,6 +21,8 @@ use super::volume_downtime::Downtime;
 
 /// Annotation with the time when a version was last known to serve requests.
 const SERVED: &str = "ennead/served";
+/// Replaces that annotation after a rollback, so that later ones skip the version.
+const ROLLED_BACK: &str = "ennead/rolled-back";
 
 /// Annotation of pods that makes them start again. `kubectl rollout restart` sets the same.
 const RESTARTED: &str = "kubectl.kubernetes.io/restartedAt";
@@ -191,6 +193,8 @@ pub struct KeptVersion {
     pub is_current: bool,
     /// When it was last known to serve requests; null if it never did.
     pub served: Option<String>,
+    /// When a rollback has replaced it; null if none has.
+    pub rolled_back: Option<String>,
 }
 
 impl KeptVersion {
@@ -199,7 +203,10 @@ impl KeptVersion {
         match (&self.served, self.is_current) {
             (_, true) => "current".to_owned(),
             (Some(time), false) => format!("served until {:.16} UTC", time.replace('T', " ")),
-            (None, false) => "rolled back, or never served".to_owned(),
+            (None, false) => self.rolled_back.as_ref().map_or_else(
+                || "never served".to_owned(),
+                |time| format!("served until its rollback at {:.16} UTC", time.replace('T', " ")),
+            ),
         }
     }
 }
@@ -209,7 +216,8 @@ pub fn kept(objects: &Objects, app: &str) -> Vec<KeptVersion> {
     let version = |set: &ReplicaSet| {
         let (version, served) = (set.version()?.to_owned(), served(set).map(str::to_owned));
         let (origin, is_current) = (set.origin(), objects.is_current(set));
-        Some(KeptVersion { version, origin, is_current, served })
+        let rolled_back = set.annotation(ROLLED_BACK).map(str::to_owned);
+        Some(KeptVersion { version, origin, is_current, served, rolled_back })
     };
     distinct(objects, objects.replica_sets(app)).into_iter().filter_map(version).collect()
 }

@@ -3,7 +3,7 @@
 
 use ennead_components::kubernetes::apps::{database_secret, login_role, migration_role};
 use ennead_components::postgres;
-use ennead_database::superuser::{OldPassword, Request};
+use ennead_database::superuser::{OldPassword, Request, Roles};
 use ennead_model::{DatabaseName, NodeName, components};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
@@ -40,7 +40,7 @@ pub async fn revoke_old(session: &Session) -> Result<(), CommandError> {
     let primary = primary(session).await?;
     set(session, &primary, OldPassword::RevokeOthers).await?;
     for name in databases(session, &primary, WITH_TUNNELS).await? {
-        ask(session, &primary, &Request::close_tunnel(name, None)).await?;
+        ask(session, &primary, &Request::close_tunnel(name, Roles::Tunnels)).await?;
     }
 
     for node in session.spec().fleet.running(components::POSTGRES) {
@@ -55,6 +55,17 @@ pub async fn revoke_old(session: &Session) -> Result<(), CommandError> {
         }
     }
     Ok(())
+}
+
+/// Ends the sessions of roles that were dropped, on each instance that answers.
+pub async fn end_orphaned_sessions(session: &Session) {
+    const END: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity
+        WHERE usesysid NOT IN (SELECT oid FROM pg_roles)";
+    for node in session.spec().fleet.running(components::POSTGRES) {
+        if let Err(error) = query(session, &node.name, END).await {
+            crate::logs::warn(&format!("sessions on {} may go on: {}", node.name, error.message));
+        }
+    }
 }
 
 /// Revokes the former passwords of one database, and ends their sessions.

@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_components::postgres;
-use ennead_database::superuser::{self, Request};
+use ennead_database::superuser::{self, Request, Roles};
 use ennead_database::{Identifier, Password};
 use ennead_host::clock::{pause_for, wait_until};
 use ennead_host::environment;
@@ -57,6 +57,7 @@ impl<'a> Tunnel<'a> {
             role: role.clone(),
             password: password.clone(),
             writes,
+            until: None,
         });
         let what = format!("database tunnel {database}, to {access} as {role}");
         session.audited(&what, 1, ask(session, &primary, &open)).await?;
@@ -93,7 +94,7 @@ impl<'a> Tunnel<'a> {
         };
         forward.close().await;
 
-        let request = Request::close_tunnel(database, Some(role.clone()));
+        let request = Request::close_tunnel(database, Roles::Named(role.clone()));
         let close = async || ask(session, &primary(session).await?, &request).await;
         if let Some(done) = done {
             return close().await.map(|()| done);

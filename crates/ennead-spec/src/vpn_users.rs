@@ -150,7 +150,7 @@ impl People {
         let address = address.ok_or_else(full)?;
 
         let (name, public_key) = (name.clone(), public_key.to_owned());
-        let person = Person { name, public_key, address, expires };
+        let person = Person { name, public_key, address, expires, login: None };
         self.people.push(person.clone());
         Ok(person)
     }

@@ -23,7 +23,7 @@ const TOTALS: &str = "Every load balancer asks each application through each pub
 const OUTAGES: &str = "The newest first. If one of two addresses in DNS answered, half of an \
     outage's length counts as down.";
 const OTHER_FAILURES: &str = "Visitors got errors or gave up, while the probes got answers. \
-    `ennead logs status:>=499` finds the requests.";
+    `ennead logs 'status:>=499'` finds the requests.";
 const OTHER_FAILURES_MAX: usize = 20;
 
 /// A period's name, its start, and its whole length in days.
@@ -42,11 +42,8 @@ pub(crate) async fn sections(session: &Session, days: Option<i64>) -> [Section; 
 
     let (mut all, mut uncounted) = (Vec::new(), Vec::new());
     for route in probed_routes(&session.spec().fleet).iter().map(Some).chain([None]) {
-        let name = route.map_or("Database, writes".to_owned(), |it| format!("Application {it}"));
-        let since = |from| match route {
-            Some(route) => record.of_route(route, from, now),
-            None => record.of_writes(from, now),
-        };
+        let name = name_of(route);
+        let since = |from| history(&record, route, from, now);
         let Some(whole) = since(earliest) else {
             totals.gaps.push(format!("{name}: unknown, because no answer has been recorded."));
             continue;
@@ -71,6 +68,40 @@ pub(crate) async fn sections(session: &Session, days: Option<i64>) -> [Section; 
         };
     }
     [totals, outages, others]
+}
+
+/// Returns the start and a description of each outage, and of failures that do not count as one.
+pub(crate) async fn failures_since(
+    session: &Session,
+    since: Timestamp,
+    gaps: &mut Vec<String>,
+) -> Vec<(i64, String)> {
+    let (record, now) = collect(session, gaps).await;
+    let (start, mut all) = (since.as_second() + 1, Vec::new());
+    for route in probed_routes(&session.spec().fleet).iter().map(Some).chain([None]) {
+        let name = name_of(route);
+        let outages = history(&record, route, start, now).map_or_default(|it| it.outages);
+        for Outage { from, until, .. } in &outages {
+            let verb = if *from > start { "down" } else { "down already, and" };
+            all.push((*from, format!("{name}: {verb} for {} s", until - from)));
+        }
+        for (from, until, _) in route.map_or_default(|it| record.uncounted(it, start, &outages)) {
+            all.push((from, format!("{name}: requests of visitors fail for {} s", until - from)));
+        }
+    }
+    all
+}
+
+/// No route stands for the database.
+fn name_of(route: Option<&String>) -> String {
+    route.map_or("Database, writes".to_owned(), |it| format!("Application {it}"))
+}
+
+fn history(record: &Record, route: Option<&String>, from: i64, now: i64) -> Option<History> {
+    match route {
+        Some(route) => record.of_route(route, from, now),
+        None => record.of_writes(from, now),
+    }
 }
 
 fn outages(mut all: Vec<(String, Outage)>, now: i64) -> Section {

@@ -4,6 +4,7 @@ mod availability;
 mod cli;
 mod commands;
 mod console;
+mod events;
 mod lockout;
 mod output;
 mod people;
@@ -28,6 +29,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::cli::apps::AppCommand;
 use crate::cli::audit::AuditCommand;
+use crate::cli::database::DatabaseCommand;
 use crate::cli::drill::{DrillArgs, DrillCommand};
 use crate::cli::nodes::{NodeCommand, ReplaceArgs};
 use crate::cli::people::PeopleCommand;
@@ -152,8 +154,12 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Deploy(args) => commands::deploy::run(&global, &args).await?,
         Command::App(command) => return dispatch_app(&global, &command).await,
         Command::Logs(args) => return commands::logs::run(&global, &args).await,
+        Command::Events(args) => Box::pin(commands::events::run(&global, &args)).await?,
         Command::RedisCli(args) => return commands::redis_cli::run(&global, &args).await,
         Command::Psql(args) => return commands::database::run_psql(&global, &args).await,
+        Command::Database(DatabaseCommand::Login(args)) => {
+            Box::pin(commands::vpn::add_login(&global, &args, &async || up(&global).await)).await?
+        }
         Command::Database(command) => Box::pin(commands::database::run(&global, &command)).await?,
         Command::Node(command) => dispatch_node(&global, &command).await?,
         Command::Supabase(command) => commands::supabase::run(&global, &command).await?,

@@ -1,5 +1,6 @@
 //! Results that several commands print to standard output. Only commands use this module.
 
+use ennead_components::logs::Line;
 use ennead_deploy::listing::Listed;
 use ennead_deploy::objects::RunState;
 use ennead_deploy::versions::KeptVersion;
@@ -96,4 +97,48 @@ pub(crate) fn print_versions(versions: &[KeptVersion], json: bool) {
         cells.map(Cell::from).to_vec()
     };
     ui::table(&["VERSION", "COMMIT", "SUBJECT", "BY", "STATE"], versions.iter().map(row).collect());
+}
+
+pub(crate) fn print_log_line(line: &Line, json: bool) {
+    let Line { time, node, program, text, .. } = line;
+    let fields =
+        serde_json::json!({ "time": time, "node": node, "program": program, "text": text });
+    ui::line(if json { fields.to_string() } else { format_line(line) });
+}
+
+/// Formats a line. Logged text may come from attackers, so it must not control the terminal or look
+/// like another line.
+fn format_line(line: &Line) -> String {
+    let time = line.time.strftime("%Y-%m-%d %H:%M:%SZ");
+    let raw = format!("{time} {} {}: {}", line.node, line.program, line.text.trim_end());
+
+    let mut text = String::new();
+    for char in raw.chars() {
+        match char {
+            '\n' => text.push_str("\n    "),
+            '\t' => text.push(char),
+            char if char.is_control() => text.extend(char.escape_default()),
+            char => text.push(char),
+        }
+    }
+    text
+}
+
+#[cfg(test)]
+mod tests {
+    use ennead_components::logs::Line;
+
+    use super::format_line;
+
+    #[test]
+    fn a_line_cannot_control_the_terminal_or_look_like_two() {
+        let line = Line {
+            time: "2026-12-20T13:59:19.5Z".parse().unwrap(),
+            node: "shop-1".to_owned(),
+            program: "web".to_owned(),
+            process: String::new(),
+            text: "a\u{1b}[2J\nb".to_owned(),
+        };
+        assert_eq!(format_line(&line), "2026-12-20 13:59:19Z shop-1 web: a\\u{1b}[2J\n    b");
+    }
 }

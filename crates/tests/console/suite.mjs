@@ -26,6 +26,17 @@ await page.getByRole("dialog").getByRole("button", { name: "Roll back" }).press(
 await page.getByText(`${app} runs its previous version again.`).waitFor(minutes(5));
 await look("the applications");
 
+await item.getByRole("link", { name: `Charts and logs of ${app}` }).click(minutes(2));
+await page.getByRole("searchbox").fill("needle");
+await page.getByRole("searchbox").press("Enter", minutes(2));
+await page.getByRole("link", { name: "Older lines" }).click(minutes(2));
+await page.getByText("needle 1 of many").waitFor(minutes(2));
+await look("a search");
+
+await open("Events");
+await page.getByRole("row", { name: `rollback ${app}` }).first().waitFor(minutes(2));
+await look("the events");
+
 await open("Availability");
 await page.getByRole("row", { name: "Database, writes this month" }).waitFor(minutes(2));
 await look("the availability");

@@ -109,6 +109,13 @@ fn heavy_queries_and_blockers_are_found_and_no_value_becomes_a_metric() {
 }
 
 #[test]
+fn the_log_names_people_and_culprits_but_no_password() {
+    let spec = include_str!("../../../examples/quickstart.toml");
+    let audit = "\n[components.postgres]\naudit.shop = [\"cards\"]\n";
+    run_with_files("audit.py", &[spec, audit].concat(), &[]);
+}
+
+#[test]
 fn a_vendors_repository_does_not_hold_up_updates() {
     run_with_files("updates.py", NODES, &[]);
 }
@@ -136,6 +143,18 @@ fn a_partial_restore_is_complete_or_changes_nothing() {
 #[test]
 fn alertmanager_logs_in_with_any_password() {
     run_in_image("mail.py", &["../ennead-components/src/prometheus/cases/every-receiver.snap"]);
+}
+
+#[test]
+fn every_page_is_resolved_and_a_burst_reaches_slack() {
+    let receivers = r#"
+        [components.prometheus]
+        pagerduty = true
+        pagerduty_url = "http://127.0.0.1:8080/eu"
+        slack = "http://127.0.0.1:8080/slack"
+        email = { to = "ops@example.com", from = "alerts@example.com", server = "127.0.0.1:465" }"#;
+    let spec = include_str!("../../../examples/quickstart.toml");
+    run_with_files("pages.py", &format!("{spec}{receivers}"), &[]);
 }
 
 #[test]

@@ -36,7 +36,7 @@ class Tests(unittest.TestCase):
         for role, writes in [(f"{HOSTILE}-tunnel-1", False), (f"{HOSTILE}-tunnel-2", True)]:
             ask({"open-tunnel": dict(database="shop", role=role, password=HOSTILE, writes=writes)})
             self.assertTrue(logs_in(role, HOSTILE))
-            ask({"close-tunnel": dict(database="shop", role=role)})
+            ask({"close-tunnel": dict(database="shop", roles={"named": role} if role else "tunnels")})
             self.assertFalse(logs_in(role, HOSTILE))
 
         schema = "SELECT nspname FROM pg_extension JOIN pg_namespace n ON n.oid = extnamespace WHERE extname = 'citext'"

@@ -135,7 +135,7 @@ class Requests(Trapped):
         # Closing hands over what the tunnel's own role has.
         self.as_owner('GRANT CREATE ON SCHEMA public TO "a-tunnel-2"; CREATE POLICY own ON bait TO "a-tunnel-2" USING (zero(\'policy\') = 0)')
         sql("SET ROLE NONE; ALTER TABLE parts OWNER TO CURRENT_USER; ALTER TABLE bait OWNER TO CURRENT_USER", role="a-tunnel-2", database="shop")
-        ask({"close-tunnel": dict(database="shop", role=None)})
+        ask({"close-tunnel": dict(database="shop", roles="tunnels")})
 
     def test_extensions(self):
         for name in EXTENSIONS:

@@ -137,9 +137,9 @@ def start_haproxy():
 def logged(log, client):
     """Waits for a request of this client in the log."""
     while True:
-        line = log.recv(9000).decode()
-        if f'"client":"{client}"' in line.replace(" ", ""):
-            return
+        line = log.recv(9000).decode().replace(" ", "")
+        if f'"client":"{client}"' in line:
+            return line
 
 
 def forwarded(answer):
@@ -170,6 +170,15 @@ def long_fields_leave_their_line_in_the_log(log):
             connection.sendall(head("/" + '"' * 2000, [f"X-Forwarded-For: 203.0.113.10{index}"], **fields))
             assert read(connection)[0] == 400
         logged(log, f"203.0.113.10{index}")
+
+
+def a_visitor_who_gives_up_is_logged_as_499(log):
+    with connect(PROXY) as connection:
+        connection.sendall(head("/api/long", ["X-Forwarded-For: 203.0.113.99"]))
+        assert ask(STRANGER)[0] == 200
+        connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
+    assert '"status":200' in logged(log, STRANGER)
+    assert '"status":499' in (line := logged(log, "203.0.113.99")), line
 
 
 def metrics_are_hidden():
@@ -375,6 +384,7 @@ if __name__ == "__main__":
     haproxy, log = begin()
     addresses(log)
     long_fields_leave_their_line_in_the_log(log)
+    a_visitor_who_gives_up_is_logged_as_499(log)
     metrics_are_hidden()
     the_rest_api_gets_only_small_bodies()
     schemes()

@@ -4,6 +4,7 @@
 //! health checks.
 
 use std::fs::File;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -34,9 +35,9 @@ pub(super) fn browser_scripts() -> PathBuf {
 }
 
 impl TestLab {
-    /// Runs a script of `tests/console` with the address of a console and an application's name.
+    /// Runs a console, and gives `visit` a function that runs a script of `tests/console` on it.
     #[track_caller]
-    pub(super) fn in_a_browser(&self, script: &str, app: &str) {
+    pub(super) fn with_a_console(&self, visit: impl FnOnce(&dyn Fn(&str, &str))) {
         let scripts = browser_scripts();
         let output_path = self.place.path().join("address-of-console");
         let output = File::create(&output_path).unwrap();
@@ -44,16 +45,18 @@ impl TestLab {
         let address = || std::fs::read_to_string(&output_path).unwrap();
         wait_until("the console has an address", || address().ends_with('\n'));
 
-        let mut node = Command::new("node");
-        let result = node
-            .arg(scripts.join(script))
-            .args([address().trim(), app])
-            .current_dir(self.place.path())
-            .output();
+        let visited = catch_unwind(AssertUnwindSafe(|| {
+            visit(&|script, argument| {
+                let mut node = Command::new("node");
+                node.arg(scripts.join(script)).args([address().trim(), argument]);
+                let result = node.current_dir(self.place.path()).output();
+                assert!(result.as_ref().is_ok_and(|it| it.status.success()), "{result:#?}");
+            });
+        }));
         command_output("kill", &["-INT", &console.id().to_string()]);
 
-        assert!(result.as_ref().is_ok_and(|it| it.status.success()), "{result:#?}");
         assert!(console.wait().unwrap().success(), "Ctrl-C ends the console");
+        visited.unwrap_or_else(|failure| resume_unwind(failure));
     }
 
     /// Needs the application `visits`, and leaves it at the version that it had.
@@ -64,7 +67,13 @@ impl TestLab {
         let deployed = self.place.run("deploy visits");
         self.place.put("visits/Dockerfile", DOCKERFILE);
         deployed.succeeds();
-        self.in_a_browser("suite.mjs", "visits");
+        self.on_ok("core-4", "seq -f 'needle %g of many' 250 | logger -t visits");
+        self.with_a_console(|browse| {
+            browse("suite.mjs", "visits");
+            let stop = "systemctl stop prometheus-alertmanager; date -u +%T";
+            browse("unknown.mjs", self.on_ok("core-4", stop).trim());
+            self.on_ok("core-4", "systemctl start prometheus-alertmanager");
+        });
 
         // Whether the drill kept its time limits depends on the machine. Whether writes were lost
         // does not.

@@ -80,7 +80,7 @@ pub(super) fn add(checks: &mut Checks) {
         let _load =
             lab.place.start(&["drill", "load", "/visits", "--rate", "600", "--seconds", "600"]);
         let _cache = lab.place.start(&["redis-cli", "-r", "600", "-i", "1", "get", "something"]);
-        lab.in_a_browser("dashboards.mjs", "visits");
+        lab.with_a_console(|browse| browse("dashboards.mjs", "visits"));
         let fired = alerts_during(lab, || ());
         assert_eq!(fired, BTreeSet::new());
     });

@@ -76,6 +76,9 @@ fn add(checks: &mut Checks) {
         assert!(visit_at(&lab.address(), 60).ends_with(" visits\n"));
     });
 
+    checks.after(&ran, "a key searches only its own logs", search_logs);
+    checks.run("a person reads one database under her name", super::vpn::personal_login);
+
     checks.run("a key cannot change settings", |lab| {
         let ci = Ci::new(lab, "github");
         build(&ci.place);
@@ -284,4 +287,12 @@ impl Ci {
     fn ennead(&self, arguments: &[&str]) -> Answer {
         self.command(arguments).output().unwrap().into()
     }
+}
+
+fn search_logs(lab: &TestLab) {
+    let ci = Ci::new(lab, "github");
+    let search = |word| ci.ennead(&["logs", "nightly", "--since", "1h", word]);
+    wait_until("the line is stored", || search("night").succeeds().out.contains("night work"));
+    assert_eq!(search("publickey").succeeds().out, "");
+    search("a:>1 or *").fails_with(Exit::Usage).expect_error("query language");
 }

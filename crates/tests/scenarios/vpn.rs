@@ -53,6 +53,34 @@ pub(super) fn add_and_remove(lab: &TestLab) {
     lab.expect_up();
 }
 
+/// Needs the platform of `team`, with the database `counter`.
+pub(super) fn personal_login(lab: &TestLab) {
+    require_packages(&["wireguard-tools", "postgresql"]);
+    let spec = lab.place.spec();
+    lab.place.put("ennead.toml", &format!("{spec}\n[components.vpn]\ngateways = [\"rest\"]\n"));
+    let added = lab.run("database login counter carla --out anna.conf").succeeds().out;
+    let url = added.lines().find(|line| line.starts_with("postgresql://")).unwrap();
+    let psql = |sql| as_anna(lab, &["env", "psql", "-XAt", url, "-c", sql]);
+
+    wait_until("Carla reads", || psql("SELECT count(*) FROM visits").code == 0);
+    assert_ne!(psql("DELETE FROM visits").code, 0);
+    assert_eq!(reached(lab, &["10.1.0.11"]), [""; 0], "she reaches another port");
+    let audit = || lab.run("logs AUDIT visits user:carla-login --since 1h").succeeds().out;
+    wait_until("her query is in the audit", || audit().contains("SELECT count(*) FROM visits"));
+    lab.run("people list").succeeds().prints("reads the database counter");
+    lab.run("events").succeeds().prints("database login counter carla");
+
+    lab.run("people remove carla --yes").succeeds();
+    assert_ne!(psql("SELECT").code, 0);
+    assert_eq!(
+        lab.sql_on("data", "SELECT rolname FROM pg_roles WHERE rolname ~ 'carla'").trim(),
+        ""
+    );
+    std::fs::remove_file(lab.place.path().join("anna.conf")).unwrap();
+    lab.put_spec_back(&spec);
+    lab.expect_up();
+}
+
 /// Connects again, and returns the private addresses at which the database answers.
 pub(super) fn reached(lab: &TestLab, addresses: &[&str]) -> Vec<String> {
     let answer = as_anna(lab, &[&["python3", "-c", ASK], addresses].concat());

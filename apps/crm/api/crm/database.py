@@ -1,6 +1,8 @@
 """The connections to PostgreSQL. Each statement is a transaction of its own."""
 
 import json
+import logging
+import os
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Any
@@ -10,6 +12,8 @@ from fastapi import Request, Response
 from fastapi.responses import JSONResponse
 
 from crm.settings import DATABASE_URL, STATEMENT_CACHE_SIZE
+
+log = logging.getLogger("uvicorn.error")
 
 # The platform's pooler lets queries wait while the primary changes.
 WAIT_SECONDS = 15
@@ -46,6 +50,7 @@ async def connected() -> AsyncIterator[None]:
         timeout=WAIT_SECONDS,
         command_timeout=WAIT_SECONDS,
         statement_cache_size=STATEMENT_CACHE_SIZE,
+        server_settings={"application_name": os.environ.get("PGAPPNAME", "crm")},
         init=_read_json,
         reset=_keep,
     ) as pool:
@@ -93,7 +98,7 @@ async def ping() -> None:
         raise ConnectionError("the database is read-only")
 
 
-async def failed(_: Request, error: Exception) -> Response:
+async def failed(request: Request, error: Exception) -> Response:
     """Answers a request with a value that the database refuses, or whose server has just died."""
     # Strangers must not be able to cause server errors, because those raise alerts.
     if (getattr(error, "sqlstate", None) or "").startswith(BAD_VALUE):
@@ -102,5 +107,6 @@ async def failed(_: Request, error: Exception) -> Response:
         return JSONResponse({"detail": "This account does not exist. Somebody may have deleted it."}, 404)
     if not is_lost(error):
         raise error
+    log.error("request_id=%s: the database is not available: %r", request.headers.get("x-request-id"), error)
     detail = "The database is not available. Try again in a few seconds."
     return JSONResponse({"detail": detail}, 503, {"Retry-After": "3"})

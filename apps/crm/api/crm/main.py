@@ -51,6 +51,21 @@ class LeaveConnections:
         await self.app(scope, receive, say_close if app.state.stopping else send)
 
 
+class NameRequests:
+    """Puts the request's ID into each traceback, so that one search finds it and the load balancer's line."""
+
+    def __init__(self, app: ASGIApp) -> None:
+        self.app = app
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        try:
+            await self.app(scope, receive, send)
+        except Exception as error:
+            request_id = dict(scope.get("headers", [])).get(b"x-request-id", b"")
+            error.add_note(f"request_id={request_id.decode('latin-1')}")
+            raise
+
+
 app = FastAPI(
     title="CRM",
     lifespan=lifespan,
@@ -64,6 +79,7 @@ app.state.met_database = False
 app.add_middleware(RequestBodyLimitMiddleware, max_body_size=BODY_BYTES_MAX)
 app.add_middleware(metrics.CountRequests)
 app.add_middleware(LeaveConnections)
+app.add_middleware(NameRequests)
 for failure in (asyncpg.InterfaceError, asyncpg.PostgresError, OSError):
     app.add_exception_handler(failure, failed)
 app.add_exception_handler(Conflict, conflict)

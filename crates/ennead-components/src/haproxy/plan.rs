@@ -26,10 +26,7 @@ const STATS_SECRET: &str = "haproxy-stats";
 
 /// The port for writes, which connects to the primary.
 pub const WRITE_PORT: u16 = 5000;
-/// The port for reads, which connects to the replicas.
-pub const READ_PORT: u16 = 5001;
-/// The port for writes without the pooler: sessions keep their locks, settings and notifications.
-pub const DIRECT_PORT: u16 = 5002;
+pub use crate::pooling::{DIRECT_PORT, READ_PORT};
 /// The port for status and metrics.
 pub const STATUS_PORT: u16 = 7000;
 /// How long HAProxy may take to find the primary, which Patroni has already elected, in seconds.

@@ -38,8 +38,8 @@ pub const ADMIN: Purpose<'static> = Purpose {
     ..SERVER
 };
 
-/// The certificate with which deploys push images. It grants no other access, because a registry
-/// decides where an upload is sent.
+/// The certificate with which deploys push images, and deploy keys search logs. It opens nothing in
+/// Kubernetes, because a registry decides where an upload is sent.
 pub const PUSHER: Purpose<'static> =
     Purpose { name: PUSHER_NAME, common_name: PUSHER_NAME, ..ADMIN };
 

@@ -144,6 +144,9 @@ pub fn platform_variables(
         let parts = [&host, &port.to_string(), &login, &password, &name.to_string()];
         variables.extend(PARTS.map(str::to_owned).into_iter().zip(parts.map(String::clone)));
 
+        // PostgreSQL's log and its list of sessions show this name.
+        variables.insert("PGAPPNAME".to_owned(), app.name.to_string());
+
         for (variable, host, port) in [
             (DATABASE_URL, &host, port),
             (DIRECT_URL, &balancers, haproxy::DIRECT_PORT),

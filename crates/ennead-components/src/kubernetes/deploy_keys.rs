@@ -24,12 +24,15 @@ pub struct Gateway {
     /// Its name and address; its size and components are left out, so that the file rarely changes.
     pub node: Node,
     pub registries: Vec<Ipv4Addr>,
+    #[serde(default)]
+    pub log_stores: Vec<Ipv4Addr>,
 }
 
 pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 3] {
     let (server_type, components) = (String::new(), BTreeSet::new());
     let node = Node { server_type, components, memory_bytes: 0, cores: 0, ..node.clone() };
     let registries = context.fleet.running(components::REGISTRY).map(|it| it.address).collect();
+    let log_stores = context.fleet.running(components::LOGS).map(|it| it.address).collect();
     let sshd = format!(
         "# Written by ennead. Asks Kubernetes about keys that are in no file.\n\
          AuthorizedKeysCommand {} %u %k\nAuthorizedKeysCommandUser root\n",
@@ -37,7 +40,7 @@ pub(crate) fn files(context: &Context<'_>, node: &Node) -> [NodeAction; 3] {
     );
 
     [
-        file(GATEWAY_PATH, serde_json::json!(Gateway { node, registries }).to_string()),
+        file(GATEWAY_PATH, serde_json::json!(Gateway { node, registries, log_stores }).to_string()),
         file(SSHD_PATH, sshd),
         file(&format!("/etc/systemd/system/{SLICE}"), SLICE_SETTINGS),
     ]

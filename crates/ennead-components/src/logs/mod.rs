@@ -5,7 +5,7 @@ mod plan;
 mod search;
 mod spec;
 
-pub use search::{Line, Moment, SOCKET, Search};
+pub use search::{Level, Line, Moment, SOCKET, Search};
 pub use spec::Options;
 
 use ennead_model::{ComponentName, components};

@@ -41,8 +41,8 @@ const MEMORY_MIB: u32 = 300;
 const HEAP_MIB: u32 = 200;
 const CACHES_MIB: u32 = 128;
 
-/// The certificates that write logs, read metrics, and check health.
-const CLIENTS: &[&str] = &["journal", "prometheus", NAME.as_str()];
+/// The certificates that write logs, read metrics, check health, and search for deploy keys.
+const CLIENTS: &[&str] = &["journal", "prometheus", NAME.as_str(), crate::registry::PUSHER_NAME];
 
 const SERVER: Purpose<'static> = Purpose {
     name: NAME.as_str(),

@@ -1,5 +1,7 @@
 //! Queries for a log store, in its language `LogsQL`.
 
+use std::net::Ipv4Addr;
+
 use ennead_host::Command;
 use ennead_model::{AppName, NodeName};
 use jiff::{SignedDuration, Timestamp};
@@ -16,7 +18,7 @@ const UNPACK: &str =
     "| unpack_json fields (level) skip_empty_results | unpack_json keep_original_fields";
 /// Part of a query that splits PostgreSQL's lines into fields. For a slow query, they have its
 /// duration, its text and its plan.
-const DATABASE: &str = r#"| extract_regexp if (SYSLOG_IDENTIFIER:=postgres) "^((?P<user>[^@ ]+)@(?P<database>[^ ]+) )?(LOG|(?P<level>[A-Z]+)): +(duration: (?P<duration_ms>[0-9.]+) ms +plan:\\s+Query Text: (?P<statement>(?s:.+)))?" skip_empty_results"#;
+const DATABASE: &str = r#"| extract_regexp if (SYSLOG_IDENTIFIER:=postgres) "^((?P<user>[^@ ]+)@(?P<database>[^ ]+) (\\[(?P<application>.*?)\\] )?)?(LOG|(?P<level>[A-Z]+)): +(duration: (?P<duration_ms>[0-9.]+) ms +plan:\\s+Query Text: (?P<statement>(?s:.+)))?" skip_empty_results"#;
 /// Timeout for the store in seconds.
 const ANSWER_MAX_S: &str = "25";
 
@@ -38,15 +40,34 @@ impl Moment {
     }
 }
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum Level {
+    Error,
+    Warning,
+    Info,
+}
+
+impl Level {
+    /// Returns a regular expression for the beginnings of these levels' names. The numbers are the
+    /// levels of Pino and Bunyan.
+    fn names(self) -> &'static str {
+        match self {
+            Self::Error => "[56]0$|err|crit|fatal|panic|alert|emerg",
+            Self::Warning => "[4-6]0$|warn|err|crit|fatal|panic|alert|emerg",
+            Self::Info => "[3-6]0$|info|notice|warn|err|crit|fatal|panic|alert|emerg",
+        }
+    }
+}
+
 /// The criteria of a search.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Search {
     /// Only lines of this application.
     pub app: Option<AppName>,
     /// Only lines of this node.
     pub node: Option<NodeName>,
-    /// The wanted levels, as part of a regular expression.
-    pub levels: Option<&'static str>,
+    /// Only lines of this level or worse.
+    pub level: Option<Level>,
     pub since: Option<Moment>,
     /// Lines of that very moment are left out.
     pub until: Option<Moment>,
@@ -104,7 +125,7 @@ impl Search {
         }));
         parts.extend(words.map(|word| quoted(word)));
 
-        let levels = self.levels.map(|levels| format!("level:~\"^(?i)({levels})\""));
+        let levels = self.level.map(|level| format!("level:~\"^(?i)({})\"", level.names()));
         let fields: Vec<String> = levels.into_iter().chain(fields).collect();
         parts.extend(fields.iter().map(|filter| prefilter(filter)));
         if parts.is_empty() {
@@ -118,15 +139,34 @@ impl Search {
         parts.join(" ")
     }
 
+    /// Returns whether no word uses more of the query language than a comparison. Others could
+    /// reach the lines of other applications.
+    pub fn is_plain(&self) -> bool {
+        let is_plain = |c: char| c.is_ascii_alphanumeric() || "_.-/:=<>".contains(c);
+        let mut operations = self.words.iter().filter(|word| filter(word).as_ref() == Some(word));
+        operations.all(|word| word.chars().all(is_plain))
+    }
+
     /// Returns the command that prints the newest lines, on a node that stores the logs.
     pub fn newest(&self, count: u32) -> Command {
-        let query =
-            format!("{} | sort by (_time desc) limit {count} | fields {FIELDS}", self.query());
         let [program, arguments @ ..] = curl();
-        // On standard input, so that it does not appear in lists of processes: a query may contain
-        // customers' data.
-        Command::new(program).args(arguments).args(["--data-urlencode", "query@-"]).stdin(query)
+        send(Command::new(program).args(arguments), &self.query(), count)
     }
+
+    /// Like [`Self::newest`], from another node, and only lines of pods: an application may have a
+    /// service's name. `curl` must have the certificate of deploys.
+    pub fn newest_at(&self, store: Ipv4Addr, curl: Command, count: u32) -> Command {
+        let url = format!("https://{store}:{}/select/logsql/query", super::PORT);
+        let curl = curl.args(["--fail-with-body", "--max-time", ANSWER_MAX_S, &url]);
+        send(curl, &format!("POD:* {}", self.query()), count)
+    }
+}
+
+fn send(curl: Command, query: &str, count: u32) -> Command {
+    let query = format!("{query} | sort by (_time desc) limit {count} | fields {FIELDS}");
+    // On standard input, so that it does not appear in lists of processes: a query may contain
+    // customers' data.
+    curl.args(["--data-urlencode", "query@-"]).stdin(query)
 }
 
 /// Returns the command that queries the store on its node, without the query.
@@ -182,6 +222,14 @@ fn quoted(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::{DATABASE, Search, UNPACK};
+
+    #[test]
+    fn only_comparisons_are_plain() {
+        let is_plain =
+            |word: &str| Search { words: vec![word.into()], ..Search::default() }.is_plain();
+        assert!(["status:>=500", "a\" or *", "path:/a b | c"].into_iter().all(is_plain));
+        assert!(!["a:>1 or *", "a:in(*)", "a:\"b\"|union(*)"].into_iter().any(is_plain));
+    }
 
     #[test]
     fn text_and_fields_are_distinguished() {

@@ -126,7 +126,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "a page of {{ $labels.database }} is damaged on the disk of {{ $labels.instance }}: queries that read it fail"
-          runbook: "if that is the primary, run `ennead database switchover`; then `ennead ssh {{ $labels.instance }} -- patronictl -c /etc/patroni/config.yml reinit --force --wait PLATFORM {{ $labels.instance }}` copies the data again"
+          runbook: "if that is the primary, run `ennead database switchover`; then `ennead ssh {{ $labels.instance }} -- patronictl -c /etc/patroni/config.yml reinit --force --wait {{ $externalLabels.platform }} {{ $labels.instance }}` copies the data again"
       - alert: SettingOverridden
         expr: max by (instance, setting) (ennead_setting_overridden) > 0
         for: 5m

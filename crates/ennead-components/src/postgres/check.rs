@@ -18,7 +18,7 @@ const RESERVED: &[&str] = &[
     "cron.use_", "data_", "default_transaction_read_only", "fsync", "full_page_writes", "hba_file",
     "ident_file", "listen_addresses", "local_preload_", "log_destination", "logging_collector",
     "max_connections", "max_replication_slots", "max_wal_senders",
-    "password_encryption", "port", "primary_", "recovery_", "restore_command", "session_preload_",
+    "log_line_prefix", "password_encryption", "pgaudit.role", "port", "primary_", "recovery_", "restore_command", "session_preload_",
     "shared_buffers", "shared_preload_", "ssl", "synchronous_", "unix_socket_",
     "update_process_title", "wal_keep_size", "wal_level", "wal_log_hints", "wal_receiver_", "wal_sender_",
 ];
@@ -29,6 +29,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
     findings.extend(named_extensions(context));
     findings.extend(super::collation::check(context));
     findings.extend(settings(context));
+    findings.extend(audited_tables(context));
     findings.extend(super::connection_limits::per_database::check(context));
     findings.extend(super::storage::check(context));
     findings.extend(super::backup_forecast::check(context));
@@ -88,6 +89,20 @@ fn named_extensions(context: &Context<'_>) -> Vec<Finding> {
         );
     }
     findings
+}
+
+fn audited_tables(context: &Context<'_>) -> Vec<Finding> {
+    let is_name = |part: &str| {
+        !part.is_empty() && part.chars().all(|it| it.is_ascii_alphanumeric() || it == '_')
+    };
+    let mut names = context.options.postgres.audited_tables();
+    names.retain(|name| name.split('.').count() != 3 || !name.split('.').all(is_name));
+    let finding = |name| {
+        let message = format!("{name:.80?} is not the name of a table in a database");
+        Finding::error("postgres-audit", "components.postgres.audit", message)
+            .hint("write TABLE or SCHEMA.TABLE, with letters, digits and _")
+    };
+    names.into_iter().map(finding).collect()
 }
 
 fn settings(context: &Context<'_>) -> Vec<Finding> {

@@ -70,10 +70,19 @@ pub(super) fn patronictl() -> Command {
 
 /// Returns `psql` for people: as a role from [`Request::StandIn`], or else as the superuser, with
 /// the schema `public`.
-pub fn interactive_psql(database: &Identifier, role: Option<&Identifier>) -> Command {
+/// With a `person`, the audit has every statement, under that name.
+pub fn interactive_psql(
+    database: &Identifier,
+    role: Option<&Identifier>,
+    person: Option<&str>,
+) -> Command {
     // A failed statement may set a password.
-    let options = "PGOPTIONS=-c log_min_error_statement=panic -c search_path=public";
-    let psql = Command::new("env").args(role.is_none().then_some(options));
+    let own = role.is_none().then_some("-c log_min_error_statement=panic -c search_path=public");
+    // The text of a DO block may contain a password. Its statements are recorded one by one.
+    let audit = person.map(|_| "-c pgaudit.log=all,-function");
+    let options: Vec<_> = own.into_iter().chain(audit).collect();
+    let psql = Command::new("env").arg(format!("PGOPTIONS={}", options.join(" ")));
+    let psql = psql.args(person.map(|name| format!("PGAPPNAME={name}")));
     log_in(psql.args(["psql", "--host", SOCKET_DIRECTORY, "--dbname", database.as_str()]), role)
 }
 

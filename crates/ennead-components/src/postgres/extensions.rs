@@ -14,12 +14,12 @@ const PACKAGED: [(&str, &str); 8] = [
     (CRON, "cron"),
     ("pg_partman", "partman"),
     ("pg_repack", "repack"),
-    ("pgaudit", "pgaudit"),
+    (AUDIT, "pgaudit"),
     ("postgis", "postgis-3"),
     ("vector", "pgvector"),
 ];
 /// Those of them that PostgreSQL must load when it starts.
-const PRELOADED: [&str; 2] = [CRON, "pgaudit"];
+const PRELOADED: [&str; 2] = [CRON, AUDIT];
 /// Those that come with PostgreSQL, except for the ones that open files or connections.
 const BUILT_IN: [&str; 20] = [
     "bloom",
@@ -47,6 +47,8 @@ const BUILT_IN: [&str; 20] = [
 const UNTRUSTED: [&str; 4] = ["bloom", "earthdistance", "moddatetime", "pg_stat_statements"];
 /// The scheduler of jobs, which serves a single database.
 pub const CRON: &str = "pg_cron";
+/// Every instance loads it.
+const AUDIT: &str = "pgaudit";
 /// The extension that sends requests from the database's own server.
 pub(super) const HTTP: &str = "http";
 /// Extensions of Supabase that Debian lacks. They exist here as empty stubs, because dumps create
@@ -119,7 +121,7 @@ pub fn allowed<'a>(context: &Context<'a>, database: &str) -> BTreeSet<&'a str> {
 
 fn packaged(context: &Context<'_>) -> impl Iterator<Item = (&'static str, &'static str)> {
     let named: BTreeSet<&str> = named(context).into_iter().map(|(_, name)| name).collect();
-    PACKAGED.into_iter().filter(move |(name, _)| named.contains(*name))
+    PACKAGED.into_iter().filter(move |(name, _)| *name == AUDIT || named.contains(*name))
 }
 
 pub(crate) fn packages(context: &Context<'_>) -> Vec<String> {

@@ -96,6 +96,7 @@ struct Config<'a> {
     rest_password: String,
     backup: &'a str,
     preloaded: String,
+    audited_tables: Vec<String>,
     cron_database: Option<&'a str>,
     /// The spec's settings, with quoted values. They come last, so they replace earlier ones.
     settings: Vec<(&'a str, Value)>,
@@ -403,6 +404,7 @@ fn config<'a>(context: &'a Context<'_>, node: &'a Node) -> Config<'a> {
         rest_password: secret("patroni-rest"),
         backup: BACKUP,
         preloaded: extensions::preloaded(context),
+        audited_tables: options.audited_tables(),
         cron_database: extensions::cron_databases(context).first().copied(),
         settings: own_settings(context)
             .into_iter()

@@ -48,6 +48,10 @@ pub struct Options {
     /// PostgreSQL's own settings, by name. Effect of a change: reload, or restart if PostgreSQL
     /// needs it.
     pub settings: BTreeMap<String, Value>,
+    /// For each database, the tables whose reads and writes by applications are audited too, such
+    /// as `shop = ["contacts", "billing.cards"]`. Each such statement is a line in the logs. Effect
+    /// of a change: reload.
+    pub audit: BTreeMap<String, BTreeSet<String>>,
     /// Slots for logical replication that survive a failover, by name. Effect of a change: a new
     /// one restarts the replicas; a removed one is dropped on all instances.
     pub slots: BTreeMap<String, Slot>,
@@ -72,6 +76,20 @@ pub struct Slot {
     pub plugin: Option<String>,
 }
 
+impl Options {
+    /// Returns each audited table as `DATABASE.SCHEMA.TABLE`.
+    pub(super) fn audited_tables(&self) -> Vec<String> {
+        let mut all = Vec::new();
+        for (database, tables) in &self.audit {
+            for table in tables {
+                let schema = if table.contains('.') { "" } else { "public." };
+                all.push(format!("{database}.{schema}{table}"));
+            }
+        }
+        all
+    }
+}
+
 impl Default for Options {
     fn default() -> Self {
         Self {
@@ -86,6 +104,7 @@ impl Default for Options {
             extensions: BTreeSet::new(),
             locales: BTreeSet::new(),
             settings: BTreeMap::new(),
+            audit: BTreeMap::new(),
             slots: BTreeMap::new(),
             disk_gb: 0,
             expected_gb: 0,

@@ -5,7 +5,7 @@ mod plan;
 mod spec;
 
 pub use plan::gateways;
-pub use spec::{Options, Person};
+pub use spec::{Login, Options, Person};
 
 use ennead_model::{ComponentName, Notice, components};
 

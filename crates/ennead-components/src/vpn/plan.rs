@@ -1,7 +1,7 @@
 //! What a gateway needs.
 
 use askama::Template;
-use ennead_model::{Backends, Condition, Node, OnChange, Ref, RefKind};
+use ennead_model::{Backends, Condition, Node, OnChange, Ref, RefKind, components};
 
 use super::{NAME, Options};
 use crate::action::{directory, file, script, secret_file, succeeds, sysctl, udp, unit};
@@ -45,6 +45,7 @@ struct Rules<'a> {
     prefixes: String,
     /// The workers' ports of internal applications.
     internal: String,
+    balancers: String,
     options: &'a Options,
 }
 
@@ -96,7 +97,9 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         Backends::App(port) => Some(port.to_string()),
         _ => None,
     });
+    let balancers = context.fleet.running(components::HAPROXY).map(|it| it.address.to_string());
     let rules = Rules {
+        balancers: balancers.collect::<Vec<_>>().join(", "),
         address: node.address.to_string(),
         prefixes: prefixes.collect::<Vec<_>>().join(", "),
         internal: internal.collect::<Vec<_>>().join(", "),

@@ -4,10 +4,12 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use ennead_model::fleet::Prefix;
-use ennead_model::{NodeName, PersonName};
+use ennead_model::{DatabaseName, NodeName, PersonName};
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+
+use crate::pooling;
 
 /// Options of the VPN.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -49,6 +51,24 @@ pub struct Person {
     pub address: Ipv4Addr,
     /// When access expires; absent means never.
     pub expires: Option<Timestamp>,
+    /// If set, the person reaches nothing else.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login: Option<Login>,
+}
+
+/// A person's own login to one database.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Login {
+    pub database: DatabaseName,
+    pub writes: bool,
+}
+
+impl Login {
+    /// Returns its port on the load balancers.
+    pub fn port(&self) -> u16 {
+        if self.writes { pooling::DIRECT_PORT } else { pooling::READ_PORT }
+    }
 }
 
 impl Person {

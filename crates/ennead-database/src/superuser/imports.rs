@@ -219,7 +219,7 @@ impl Preparation {
             "DROP OWNED BY {1}; GRANT {0} TO {1};
              ALTER ROLE {1} BYPASSRLS CONNECTION LIMIT {2}; ALTER ROLE {1} RESET ALL;
              ALTER ROLE {1} SET log_min_error_statement = panic; ALTER ROLE {1} SET log_statement = none;
-             ALTER ROLE {1} SET client_connection_check_interval = 1000",
+             ALTER ROLE {1} SET pgaudit.log = none; ALTER ROLE {1} SET client_connection_check_interval = 1000",
             self.database,
             loader,
             CONNECTIONS_MAX

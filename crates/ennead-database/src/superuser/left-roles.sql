@@ -3,4 +3,4 @@ SELECT rolname AS role, starts_with(rolname, 'as-') AS is_stand_in,
     EXISTS (SELECT FROM pg_shdepend WHERE refobjid = pg_roles.oid AND classid <> 'pg_auth_members'::regclass) AS is_needed
 FROM pg_roles
 WHERE rolname IN ($2::name, ('as-' || $1)::name, ('as--' || left(md5($1), 20))::name) OR rolname ~ $3
-    OR rolname ~ '-tunnel-' AND shobj_description(oid, 'pg_authid') = $1
+    OR rolname ~ '-tunnel-|-login$' AND shobj_description(oid, 'pg_authid') = $1

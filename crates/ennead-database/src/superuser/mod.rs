@@ -4,7 +4,9 @@
 //! reading any other could run its owner's functions. `tests/lab/traps.py` sends each
 //! request to a database that is full of such functions.
 
+mod audit;
 mod brake;
+mod culprits;
 mod databases;
 mod extensions;
 mod hardening;
@@ -36,6 +38,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use tokio_postgres::{Config, NoTls};
 
+pub use self::audit::AUDIT_ROLE;
 pub use self::databases::{Application, OldPassword};
 pub use self::extensions::Extension;
 pub use self::imports::{Comparison, ImportState, Preparation, Room, Subscription, loader};
@@ -48,7 +51,7 @@ pub use self::stamps::MIGRATED;
 pub use self::subscriptions::Followed;
 pub use self::supabase::Open;
 pub use self::survey::{Risks, Surveyed, Unlogged};
-pub use self::tunnels::{TUNNEL_LIFE, Tunnel};
+pub use self::tunnels::{Roles, TUNNEL_LIFE, Tunnel};
 pub use self::typed::TypedRequest;
 use self::typed::answer;
 pub use self::vetting::Unvetted;
@@ -60,12 +63,12 @@ pub const PLATFORM: &str = "ennead-platform";
 
 /// Options that the owner of a database cannot override. With the owner's search path, a session
 /// would run the owner's functions and operators. An owner can also hold locks, so a timeout keeps
-/// one blocked request from delaying all others.
+/// one blocked request from delaying all others. Nothing is logged, because of passwords.
 const OPTIONS: &str = "-c search_path=pg_catalog -c standard_conforming_strings=on -c role=none \
     -c event_triggers=off \
     -c default_transaction_isolation=read\\ committed -c default_transaction_read_only=off \
     -c lock_timeout=20s -c client_connection_check_interval=2s \
-    -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic";
+    -c pgaudit.log=none -c log_statement=none -c log_min_duration_statement=-1 -c log_min_error_statement=panic";
 
 /// A piece of work, as it is sent to a node. To read its answer, create it with the function of the
 /// same name, which returns a [`TypedRequest`].
@@ -102,10 +105,10 @@ pub enum Request {
     StandIn { database: Identifier, preferred: Option<Identifier> },
     /// Answers with the name of a table's owner; `null` if there is no such table.
     TableOwner { database: Identifier, schema: Identifier, table: Identifier },
-    /// Creates the role of a tunnel.
+    /// Creates the role of a tunnel, or a personal login.
     OpenTunnel(Tunnel),
-    /// Removes the role of a tunnel, and those that have expired. `None` means all.
-    CloseTunnel { database: DatabaseName, role: Option<Identifier> },
+    /// Removes roles of people, and those that have expired.
+    CloseTunnel { database: DatabaseName, roles: Roles },
     /// Creates what Supabase's services expect, and sets the passwords of their roles. Answers like
     /// [`Self::Harden`], and then forgets those tables.
     EnsureSupabase { logins: Vec<(Identifier, Password)> },
@@ -120,7 +123,8 @@ pub enum Request {
     /// Answers with [`Risks`], as a list of [`Surveyed`] databases.
     Risks,
     /// Keeps logical slots in step with the cluster's settings and its quorum, and keeps
-    /// imports and kept WAL from filling the disk. Never answers.
+    /// imports and kept WAL from filling the disk. Also keeps the audited tables, and logs who
+    /// blocks others. Never answers.
     KeepSlots,
     /// Answers with the database's [`ImportState`].
     ImportState(DatabaseName),
@@ -166,8 +170,10 @@ impl Request {
     /// Executes this request, and returns the answer.
     pub async fn execute(&self, socket_directory: &str) -> Result<Value, Error> {
         if matches!(self, Self::KeepSlots) {
-            let (slots, brake) = (slots::keep(socket_directory), brake::keep(socket_directory));
-            match futures::future::join3(slots, brake, kept_wal::keep(socket_directory)).await {}
+            let at = socket_directory;
+            let (slots, brake, wal) = (slots::keep(at), brake::keep(at), kept_wal::keep(at));
+            match futures::future::join5(slots, brake, wal, audit::keep(at), culprits::keep(at))
+                .await {}
         }
 
         // Orders and restores repeat these, and may start a replica only afterwards.
@@ -218,8 +224,8 @@ impl Request {
                 roles::table_owner(instance, database, schema, table).await,
             ),
             Self::OpenTunnel(tunnel) => done(tunnel.open(instance).await),
-            Self::CloseTunnel { database, role } => {
-                done(tunnels::close(instance, database, role.as_ref()).await)
+            Self::CloseTunnel { database, roles } => {
+                done(tunnels::close(instance, database, roles).await)
             }
             Self::EnsureSupabase { logins } => {
                 reply::<answer::EnsureSupabase>(supabase::ensure(instance, logins).await)

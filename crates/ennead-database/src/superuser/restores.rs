@@ -193,8 +193,9 @@ impl Swap {
         // The roles of tunnels could not be dropped later, when they have privileges in a database
         // of another name.
         if keep_as.is_some() {
-            tunnels::close(instance, name, None).await?;
+            tunnels::close(instance, name, &tunnels::Roles::Tunnels).await?;
         }
+        tunnels::move_logins(instance, self).await?;
 
         let slots =
             "SELECT slot_name FROM pg_replication_slots WHERE NOT temporary AND database = $1";

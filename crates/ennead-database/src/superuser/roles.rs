@@ -14,6 +14,8 @@ pub const LOGIN_DIGITS: usize = 7;
 /// The connection limit of each role with which ennead acts for an owner. Such a role may run
 /// untrusted code, which must not use up the connections of others.
 pub(super) const CONNECTIONS_MAX: u32 = 10;
+/// The group of those roles.
+const STAND_INS: &str = "ennead-stand-ins";
 
 /// How many connections the logins of each database may have.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -101,6 +103,12 @@ pub(super) async fn stand_in(
 
     instance.take_turn().await?;
     ensure_role(postgres, &login).await?;
+    // An operator's `psql` switches the audit on. Dumps and restores, with all their rows, do not.
+    let group: Identifier = STAND_INS.parse().map_err(Error::new)?;
+    ensure_role(postgres, &group).await?;
+    postgres
+        .run(sql!("GRANT SET ON PARAMETER pgaudit.log TO {0}; GRANT {0} TO {1}", group, login))
+        .await?;
 
     // BYPASSRLS is for exports, and has no effect while the session acts as the owner. Failed
     // statements are not logged, because they may contain a password.

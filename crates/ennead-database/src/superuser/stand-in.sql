@@ -2,7 +2,8 @@
 -- The login's name must also do for an account of the system. $3 is its connection limit.
 SELECT rolname AS owner, login, EXISTS (
         SELECT FROM pg_roles own JOIN pg_auth_members ON member = own.oid
-        WHERE own.rolname = login AND roleid = chosen.oid AND own.rolconnlimit = $3::int) AS is_ready
+        WHERE own.rolname = login AND roleid = chosen.oid AND own.rolconnlimit = $3::int
+            AND has_parameter_privilege(own.oid, 'pgaudit.log', 'SET')) AS is_ready
 FROM pg_roles chosen,
     concat('as-', CASE WHEN rolname ~ '^[a-z0-9_]{1,28}$' THEN rolname::text ELSE '-' || left(md5(rolname), 20) END) login
 WHERE NOT rolsuper AND (oid = (SELECT datdba FROM pg_database WHERE datname = $1)

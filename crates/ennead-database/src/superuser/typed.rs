@@ -7,8 +7,8 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::{
-    AppSetting, Application, Blueprint, Extension, Preparation, Request, RoleSetting, Shares, Swap,
-    Tunnel,
+    AppSetting, Application, Blueprint, Extension, Preparation, Request, RoleSetting, Roles,
+    Shares, Swap, Tunnel,
 };
 use crate::{Identifier, Password};
 
@@ -142,8 +142,8 @@ impl Request {
     }
 
     /// See [`Self::CloseTunnel`].
-    pub fn close_tunnel(database: DatabaseName, role: Option<Identifier>) -> TypedRequest<()> {
-        TypedRequest::new(Self::CloseTunnel { database, role })
+    pub fn close_tunnel(database: DatabaseName, roles: Roles) -> TypedRequest<()> {
+        TypedRequest::new(Self::CloseTunnel { database, roles })
     }
 
     /// See [`Self::EnsureSupabase`].

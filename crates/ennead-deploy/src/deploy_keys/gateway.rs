@@ -1,6 +1,6 @@
 //! Executes the requests of deploy keys, on a control plane node.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write as _;
 use std::time::Duration;
 
@@ -8,8 +8,9 @@ use ennead_audit::Verdict;
 use ennead_components::home::{HOLDER_PATH, LOCK_PATH};
 use ennead_components::kubernetes::apps::Origin;
 use ennead_components::kubernetes::deploy_keys::{Gateway, SLICE};
+use ennead_components::logs::{Line, Search};
 use ennead_host::clock::{self, pause_for, wait_until};
-use ennead_host::{Agent, environment, files, terminal};
+use ennead_host::{Agent, Host as _, LocalHost, environment, files, terminal};
 use ennead_model::{App, AppName};
 use ennead_platform::progress::tell_while;
 use ennead_terminal::error::{CommandError, OrExit as _};
@@ -31,6 +32,7 @@ use crate::{deploy, oci, one_off, registries};
 
 /// How often a running request checks that its key is still valid.
 const RECHECK: Duration = Duration::from_secs(10);
+const LINES_MAX: u32 = 10_000;
 const LOCK_MAX: Duration = Duration::from_hours(2);
 
 /// What the key's holder gets for a request.
@@ -40,11 +42,24 @@ pub enum Answer {
     /// Data for the key's client.
     Json(Value),
     /// The versions of one application.
-    Versions { versions: Vec<KeptVersion>, json: bool },
+    Versions {
+        versions: Vec<KeptVersion>,
+        json: bool,
+    },
     /// The state of the key's applications.
-    Apps { listed: Vec<Listed>, json: bool },
+    Apps {
+        listed: Vec<Listed>,
+        json: bool,
+    },
     /// The log of an application's runs, and the command that prints the log of its replicas.
-    Logs { of_runs: String, of_replicas: Vec<String> },
+    Logs {
+        of_runs: String,
+        of_replicas: Vec<String>,
+    },
+    Lines {
+        lines: BTreeSet<Line>,
+        json: bool,
+    },
     /// A command that takes over the connection.
     HandOver(Vec<String>),
 }
@@ -166,6 +181,10 @@ impl Handler<'_> {
                 let of_replicas = logs_command(&app, lines, follow);
                 return Ok(Answer::Logs { of_runs: of_runs.unwrap_or_default(), of_replicas });
             }
+            Request::Search { app, search, lines, json } => {
+                let lines = self.search(&Search { app: Some(app), ..search }, lines).await?;
+                return Ok(Answer::Lines { lines, json });
+            }
             Request::Run(args) => {
                 self.use_for(format!("run {}", args.app), false).store(cluster).await?;
                 let run =
@@ -176,6 +195,24 @@ impl Handler<'_> {
             }
         }
         Ok(Answer::Done)
+    }
+
+    /// Returns the newest lines of the first store that answers.
+    async fn search(&self, search: &Search, count: u32) -> Result<BTreeSet<Line>, CommandError> {
+        if !search.is_plain() {
+            return Err(CommandError::usage("a deploy key cannot use the whole query language")
+                .hint("search for words, FIELD:VALUE, or comparisons such as 'status:>=499'"));
+        }
+        for store in &self.gateway.log_stores {
+            let ask = search.newest_at(*store, registries::curl(), count.min(LINES_MAX));
+            if let Ok(answer) = LocalHost::new("this node").run_ok(&ask).await {
+                let text = answer.stdout_text();
+                let lines: Result<_, _> = text.lines().map(serde_json::from_str).collect();
+                return lines.or_exit(Exit::Internal);
+            }
+        }
+        Err(CommandError::failed("no log store has answered this search")
+            .hint("`ennead logs APP` prints the lines of running replicas without one"))
     }
 
     /// The settings are the stored ones, so the answer tells nothing about their secrets.
@@ -248,8 +285,11 @@ impl Handler<'_> {
         let _lock =
             tell_while("waiting for another change to end", taken).await.or_exit(Exit::Blocked)?;
 
-        // A change that stopped halfway would be neither finished nor rolled back.
-        let _ignore_interrupt = signal(SignalKind::interrupt()).or_exit(Exit::Internal)?;
+        // A change that stopped halfway would be neither finished nor rolled back. So Ctrl-C
+        // cancels only a migration.
+        let mut interrupt = signal(SignalKind::interrupt()).or_exit(Exit::Internal)?;
+        let cancel = self.cluster.cancel.clone();
+        tokio::spawn(async move { interrupt.recv().await.map(|()| cancel.cancel()) });
         let _ignore_hangup = signal(SignalKind::hangup()).or_exit(Exit::Internal)?;
 
         let mut used = self.use_for(command, true);

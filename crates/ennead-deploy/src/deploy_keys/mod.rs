@@ -17,6 +17,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::Origin;
+use ennead_components::logs::Search;
 use ennead_host::SshTarget;
 use ennead_model::{App, AppName, PersonName, sha256_hex};
 use ennead_planner::version;
@@ -112,6 +113,13 @@ pub enum Request {
         lines: u32,
         follow: bool,
     },
+    /// Searches the stored lines of `app`, whatever the search itself names.
+    Search {
+        app: AppName,
+        search: Search,
+        lines: u32,
+        json: bool,
+    },
     Run(Run),
 }
 
@@ -124,7 +132,7 @@ impl Request {
     /// Returns whether the client must have the node's version. A rollback must work in any case.
     fn needs_same_version(&self) -> bool {
         match self {
-            Self::Check { .. } | Self::Deploy { .. } | Self::Run(_) => true,
+            Self::Check { .. } | Self::Deploy { .. } | Self::Search { .. } | Self::Run(_) => true,
             Self::MissingBlobs { .. }
             | Self::Unchanged { .. }
             | Self::Put { .. }
@@ -145,6 +153,7 @@ impl Request {
             | Self::Put { app, .. }
             | Self::Rollback { app, .. }
             | Self::Logs { app, .. }
+            | Self::Search { app, .. }
             | Self::Run(Run { app, .. }) => vec![app],
         }
     }

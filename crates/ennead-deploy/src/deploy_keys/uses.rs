@@ -138,17 +138,18 @@ pub async fn collect_if_possible(global: &Global) {
         return;
     }
 
-    let collected = async {
-        let session = Session::open(global).await?;
-        if session.spec().fleet.running(kubernetes::NAME).next().is_none() {
-            return Ok(true);
-        }
-        let Some(cluster) = clock::timeout(CONNECT_MAX, Cluster::open(&session)).await else {
-            return Ok(false);
-        };
-        collect(&session, &cluster?).await.map(|()| true)
-    };
-    if !Box::pin(collected).await.unwrap_or(false) {
+    let collected = async { collect_from_platform(&Session::open(global).await?).await };
+    if Box::pin(collected).await.is_err() {
         ui::say("Kubernetes does not answer, so recent uses of deploy keys may be missing.");
     }
+}
+
+/// Like [`collect`], but gives up soon if Kubernetes does not answer.
+pub async fn collect_from_platform(session: &Session) -> Result<(), CommandError> {
+    if session.spec().fleet.running(kubernetes::NAME).next().is_none() {
+        return Ok(());
+    }
+    let cluster = clock::timeout(CONNECT_MAX, Cluster::open(session)).await;
+    let cluster = cluster.ok_or_else(|| CommandError::failed("Kubernetes does not answer"))??;
+    collect(session, &cluster).await
 }

@@ -6,7 +6,7 @@ use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
 use serde_json::{Value, json};
 
-use super::{SERVED, Versions, distinct, served};
+use super::{ROLLED_BACK, SERVED, Versions, distinct, served};
 use crate::objects::prelude::*;
 use crate::objects::{Kind, Objects, ReplicaSet, Template};
 use crate::rollout::TEMPLATE_HASH;
@@ -41,6 +41,11 @@ impl Versions<'_> {
     /// Makes later rollbacks skip the current version.
     async fn mark_faulty(&self, objects: &Objects) -> Result<(), CommandError> {
         for set in objects.replica_sets.iter().filter(|set| has_current_version(objects, set)) {
+            if let Some(time) = served(set) {
+                self.cluster
+                    .annotate(Kind::ReplicaSet, set.name(), (ROLLED_BACK, Some(time)))
+                    .await?;
+            }
             self.cluster.annotate(Kind::ReplicaSet, set.name(), (SERVED, None)).await?;
         }
         Ok(())

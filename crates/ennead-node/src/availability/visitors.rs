@@ -26,7 +26,8 @@ struct Line {
     /// HAProxy's backend.
     route: String,
     client: IpAddr,
-    status: i64,
+    /// `None` if no response was begun.
+    status: Option<i64>,
     duration_ms: i64,
     /// HAProxy's termination state. Source: its manual, "Stream state at disconnection".
     ended: String,
@@ -62,10 +63,11 @@ impl Visitors {
         let Some(route) = self.0.get_mut(name) else { return };
 
         // The client left while it waited: in the queue, for a connection, or for the headers.
-        let has_left = ["CQ", "CC", "CH"].iter().any(|it| line.ended.starts_with(it));
+        let has_left = ["CQ", "CC", "CH"].iter().any(|it| line.ended.starts_with(it))
+            || line.status == Some(499);
         if has_left && line.duration_ms >= PATIENCE_MS {
             route.abandoned += 1;
-        } else if has_left || line.status < 500 {
+        } else if has_left || line.status < Some(500) {
             return;
         }
 

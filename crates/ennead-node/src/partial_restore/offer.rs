@@ -4,7 +4,7 @@ use ennead_components::backup::restore::copy::{Copy, Table};
 use ennead_components::backup::restore::partial::{Cause, Failure};
 use ennead_components::backup::restore::partial_order::{Object, Offer, Wanted};
 use ennead_database::Identifier;
-use ennead_database::superuser::{Request, TypedRequest};
+use ennead_database::superuser::{Request, Roles, TypedRequest};
 use ennead_model::DatabaseName;
 use serde::de::DeserializeOwned;
 
@@ -30,7 +30,7 @@ pub(super) async fn prepare(copy: &Copy, wanted: &Wanted) -> Result<(Offer, Logi
         Object::Table { database, table, .. } => {
             let (database, _) = find(copy, database.as_ref(), table).await?;
             if let Ok(database) = DatabaseName::new(database.as_str()) {
-                ask(copy, &Request::close_tunnel(database, None)).await?;
+                ask(copy, &Request::close_tunnel(database, Roles::All)).await?;
             }
 
             // Only now, because the table may have belonged to the role of a tunnel.
@@ -55,8 +55,8 @@ async fn describe(copy: &Copy, database: &DatabaseName) -> Result<Offer, Failure
             .hint(REUSED));
     }
 
-    // The roles of tunnels are gone by now, so their privileges must not be in the dump.
-    ask(copy, &Request::close_tunnel(database.clone(), None)).await?;
+    // The roles of people may be gone by now, so their privileges must not be in the dump.
+    ask(copy, &Request::close_tunnel(database.clone(), Roles::All)).await?;
     let unpublished = ask(copy, &Request::harden(Some(database.clone()))).await?;
     let blueprint = Box::new(ask(copy, &Request::describe(database.clone())).await?);
     let bytes = ask(copy, &Request::size(database.clone())).await?;

@@ -76,6 +76,7 @@ fn kind(schema: &Value) -> String {
     // An `Option` has a list of types, whose second is `null`.
     match schema["type"].get(0).unwrap_or(&schema["type"]).as_str() {
         Some("array") => kind(&schema["items"]) + "s",
+        Some("object") if item["type"] == "array" => "table of lists".to_owned(),
         Some("object") if item.is_object() => format!("table of {}s", kind(item)),
         Some("object") => "table".to_owned(),
         Some(plain) => plain.to_owned(),

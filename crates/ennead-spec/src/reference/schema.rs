@@ -66,6 +66,7 @@ fn of_key(key: &Key) -> Value {
         }
         "table" => json!({ "type": "object" }),
         "table of strings" => table("string"),
+        "table of lists" => table("array"),
         "table of integers" => table("integer"),
         choices => {
             json!({ "enum": serde_json::from_str::<Value>(&format!("[{choices}]")).unwrap() })

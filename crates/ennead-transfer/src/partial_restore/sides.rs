@@ -73,8 +73,8 @@ impl Sides {
             .env("PGUSER", self.login())
             .env("PGDATABASE", self.database.as_str())
             .env("PGAPPNAME", APPLICATION)
-            // The database has its settings already.
-            .env("PGOPTIONS", "-c default_transaction_read_only=off")
+            // The database has its settings already. Functions and triggers may contain keys.
+            .env("PGOPTIONS", "-c default_transaction_read_only=off -c pgaudit.log=none")
     }
 }
 

@@ -153,6 +153,8 @@ pub(crate) enum AgentCommand {
     Webhooks,
     /// Record when applications and the database answer
     Availability,
+    /// Resolve the incidents of alerts that have ended
+    Incidents,
     /// Restart services that have stopped answering
     Liveness,
     /// Keep the scripts of frontends for pages of other versions

@@ -36,6 +36,9 @@ pub(crate) struct DeployArgs {
     /// Show the plan without changing anything
     #[arg(long, conflicts_with = "build_only")]
     pub(crate) dry_run: bool,
+    /// Print that plan as JSON
+    #[arg(long, requires = "dry_run")]
+    pub(crate) json: bool,
     /// Only build the images on this machine, for a later deploy. Needs no running platform
     #[arg(long, conflicts_with = "prune")]
     pub(crate) build_only: bool,
@@ -194,7 +197,11 @@ pub(crate) enum DeployKeysCommand {
 #[derive(Debug, Subcommand)]
 pub(crate) enum SupabaseCommand {
     /// Print the address and keys for clients, as lines of an .env file
-    Keys,
+    Keys {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Test every service with Supabase's official client, in separate tables; needs Node.js
     Test,
     /// Print the SQL that revokes from clients what no migration grants; changes nothing

@@ -49,6 +49,9 @@ pub(crate) struct ReportArgs {
     /// The HTML file to write
     #[arg(long, value_name = "FILE", default_value = "report.html")]
     pub(crate) out: Utf8PathBuf,
+    /// Print JSON instead
+    #[arg(long, conflicts_with = "out")]
+    pub(crate) json: bool,
 }
 
 fn days(text: &str) -> Result<u16, &'static str> {

@@ -16,12 +16,20 @@ pub(crate) enum BackupCommand {
     /// List the backups of the databases or of a volume, and the times you can restore to
     List(ListArgs),
     /// Check every backup of the databases against its checksums
-    Verify,
+    Verify {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Test-restore the databases, and read every backup of the volumes
     ///
     /// Restores the newest backup of each repository to a copy, checks every table, and removes the
     /// copy. The platform does this automatically every Sunday.
-    Test,
+    Test {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Repair deleted or damaged backups of the databases. Restores no data: `restore` does that
     ///
     /// Nodes with backups also keep earlier states of their repositories, which no other node can

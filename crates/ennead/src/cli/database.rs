@@ -8,12 +8,17 @@ use ennead_database::Identifier;
 use ennead_model::{DatabaseName, NodeName};
 
 use super::SurvivorArgs;
+use super::vpn::VpnAddArgs;
 
 /// What to do with databases.
 #[derive(Debug, Subcommand)]
 pub(crate) enum DatabaseCommand {
     /// Show the databases with their owners and sizes
-    List,
+    List {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Show the queries that take the most time, those that run now, and who blocks whom
     Queries(QueriesArgs),
     /// List the sessions of an instance, or end one
@@ -38,6 +43,11 @@ pub(crate) enum DatabaseCommand {
         #[arg(long)]
         write: bool,
     },
+    /// Give a person a login of their own to one database, without the vault
+    ///
+    /// Writes a VPN profile that reaches only the database, prints a URL, and runs `ennead up`.
+    /// Every statement is audited. `ennead people remove NAME` ends the access.
+    Login(LoginArgs),
     /// Delete a database and its users
     Drop {
         /// The database
@@ -60,6 +70,18 @@ pub(crate) enum DatabaseCommand {
         #[arg(long)]
         yes: bool,
     },
+}
+
+/// Arguments of `database login`.
+#[derive(Debug, Args)]
+pub(crate) struct LoginArgs {
+    /// The database
+    pub(crate) database: DatabaseName,
+    #[command(flatten)]
+    pub(crate) person: VpnAddArgs,
+    /// Allow changes, as the database's owner
+    #[arg(long)]
+    pub(crate) write: bool,
 }
 
 /// Arguments of `database queries`.

@@ -60,6 +60,8 @@ pub(crate) enum DrillCommand {
         target: Option<NodeName>,
         #[command(flatten)]
         limit: LimitOption,
+        #[command(flatten)]
+        output: Output,
     },
     /// Cut power to the load balancer that holds the address of the entry (ingress)
     LbLoss {
@@ -68,6 +70,8 @@ pub(crate) enum DrillCommand {
         site: Option<SiteName>,
         #[command(flatten)]
         limit: LimitOption,
+        #[command(flatten)]
+        output: Output,
     },
     /// Cut power to all load balancers of a site
     SiteEntryLoss {
@@ -76,6 +80,8 @@ pub(crate) enum DrillCommand {
         site: Option<SiteName>,
         #[command(flatten)]
         limit: LimitOption,
+        #[command(flatten)]
+        output: Output,
     },
     /// Cut power to a worker that runs an application
     AppNodeLoss {
@@ -84,6 +90,8 @@ pub(crate) enum DrillCommand {
         app: Option<AppName>,
         #[command(flatten)]
         limit: LimitOption,
+        #[command(flatten)]
+        output: Output,
     },
     /// Cut power to a Kubernetes control plane node
     ControlNodeLoss {
@@ -92,6 +100,8 @@ pub(crate) enum DrillCommand {
         target: Option<NodeName>,
         #[command(flatten)]
         limit: LimitOption,
+        #[command(flatten)]
+        output: Output,
     },
     /// Cause partial failures, such as packet loss or a stalled disk; lab only
     GrayFailure(GrayArgs),
@@ -100,12 +110,16 @@ pub(crate) enum DrillCommand {
         /// Application that receives the requests; default: the first with a route
         #[arg(long, value_parser = AppName::from_str)]
         app: Option<AppName>,
+        #[command(flatten)]
+        output: Output,
     },
     /// Update and reboot every node while users send requests
     UpdateUnderLoad {
         /// Application that receives the requests; default: the first with a route
         #[arg(long, value_parser = AppName::from_str)]
         app: Option<AppName>,
+        #[command(flatten)]
+        output: Output,
     },
     /// Send requests at a fixed rate, and show each component's CPU time per request
     Load(LoadArgs),
@@ -149,6 +163,13 @@ pub(crate) struct LimitOption {
     rto_limit: Option<u32>,
 }
 
+#[derive(Debug, Args)]
+pub(crate) struct Output {
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
+}
+
 impl LimitOption {
     /// Returns the drill with the limit that the operator has chosen.
     pub(crate) fn apply_to(&self, drill: Drill) -> Drill {
@@ -170,6 +191,8 @@ pub(crate) struct GrayArgs {
     pub(crate) app: Option<AppName>,
     #[command(flatten)]
     pub(crate) limit: LimitOption,
+    #[command(flatten)]
+    pub(crate) output: Output,
 }
 
 fn gray(name: &str) -> Result<Gray, &'static str> {
@@ -188,6 +211,8 @@ pub(crate) struct SoakArgs {
     /// Application that receives the requests and is deployed; default: the first with a route
     #[arg(long, value_parser = AppName::from_str)]
     pub(crate) app: Option<AppName>,
+    #[command(flatten)]
+    pub(crate) output: Output,
 }
 
 fn soak_duration(text: &str) -> Result<Duration, &'static str> {

@@ -8,11 +8,16 @@ use super::{Cli, split_at_command};
 use crate::error::CommandError;
 
 /// What people who know other tools or earlier versions try, and the command that they want.
-const GUESSES: [(&str, &str); 9] = [
+const GUESSES: [(&str, &str); 14] = [
+    ("app history", "app list"),
+    ("app logs", "logs"),
+    ("app status", "app list"),
+    ("app versions", "app list"),
     ("apply", "up"),
     ("backup restore", "restore"),
     ("database shell", "psql"),
     ("destroy", "down"),
+    ("history", "events"),
     ("node drain", "node maintenance"),
     ("node ssh", "ssh"),
     ("rollback", "app rollback"),
@@ -42,6 +47,11 @@ pub(crate) fn explain(words: &[String]) -> Option<CommandError> {
     let (global, command) = split_at_command(words);
     if begins_with(command, "node reboot") {
         return Some(CommandError::usage("there is no command `node reboot`").hint(REBOOT));
+    }
+    if begins_with(command, "app env") {
+        let hint = "`ennead app exec APP -- env` prints the variables; `environment` in the spec \
+                    and `ennead secret set` change them";
+        return Some(CommandError::usage("there is no command `app env`").hint(hint));
     }
 
     let mut command = command.to_vec();

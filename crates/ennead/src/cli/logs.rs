@@ -3,7 +3,8 @@
 use std::str::FromStr;
 
 use clap::{Args, ValueEnum};
-use ennead_model::NodeName;
+use ennead_components::logs::{self, Search};
+use ennead_model::{AppName, NodeName};
 
 use super::period::Period;
 
@@ -11,7 +12,7 @@ use super::period::Period;
 #[derive(Debug, Args)]
 pub(crate) struct LogsArgs {
     /// An application, then words that each line must contain. `time*` matches words that begin
-    /// with `time`, `FIELD:VALUE` searches a field, for example `status:>=500` or
+    /// with `time`, `FIELD:VALUE` searches a field, for example `'status:>=499'` or
     /// `_SYSTEMD_UNIT:patroni.service`
     #[arg(value_name = "APP|WORDS")]
     pub(crate) words: Vec<String>,
@@ -48,14 +49,21 @@ pub(crate) enum Level {
     Info,
 }
 
-impl Level {
-    /// Returns a regular expression for the beginnings of these levels' names. The numbers are the
-    /// levels of Pino and Bunyan.
-    pub(crate) fn names(self) -> &'static str {
-        match self {
-            Self::Error => "[56]0$|err|crit|fatal|panic|alert|emerg",
-            Self::Warning => "[4-6]0$|warn|err|crit|fatal|panic|alert|emerg",
-            Self::Info => "[3-6]0$|info|notice|warn|err|crit|fatal|panic|alert|emerg",
-        }
+impl LogsArgs {
+    /// Returns how many lines to print at most.
+    pub(crate) fn count(&self) -> u32 {
+        self.lines.unwrap_or(if self.period.since.is_some() { 10_000 } else { 50 })
+    }
+
+    /// Returns the search. `app` is the first word, if that is an application.
+    pub(crate) fn search(&self, app: Option<AppName>) -> Search {
+        let level = self.level.map(|level| match level {
+            Level::Error => logs::Level::Error,
+            Level::Warning => logs::Level::Warning,
+            Level::Info => logs::Level::Info,
+        });
+        let words = self.words[usize::from(app.is_some())..].to_vec();
+        let Period { since, until } = self.period;
+        Search { app, node: self.node.clone(), level, since, until, words }
     }
 }

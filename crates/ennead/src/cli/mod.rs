@@ -151,6 +151,8 @@ pub(crate) enum Command {
     App(AppCommand),
     /// Search the logs of all nodes and applications
     Logs(LogsArgs),
+    /// Show what happened: changes, alerts, failovers, restarts and outages
+    Events(EventsArgs),
     /// Open a shell on a node, or run a command there
     Ssh(SshArgs),
     /// Open a Valkey console, or run a Valkey command
@@ -313,6 +315,17 @@ pub(crate) struct StatusArgs {
     /// Refresh every two seconds
     #[arg(long, short)]
     pub(crate) watch: bool,
+}
+
+/// Arguments of `events`.
+#[derive(Debug, Args)]
+#[command(after_help = "Without --since, it shows 24 hours.")]
+pub(crate) struct EventsArgs {
+    #[command(flatten)]
+    pub(crate) period: period::Period,
+    /// Print JSON
+    #[arg(long)]
+    pub(crate) json: bool,
 }
 
 /// Arguments of `console`.

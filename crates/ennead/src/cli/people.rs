@@ -5,7 +5,7 @@ use clap::{Args, Subcommand};
 /// What to do with the people who have access.
 #[derive(Debug, Subcommand)]
 pub(crate) enum PeopleCommand {
-    /// List who has access: to the vault, by SSH, by VPN or with a deploy key
+    /// List who has access: to the vault, by SSH, by VPN, to a database or with a deploy key
     List {
         /// Print JSON
         #[arg(long)]

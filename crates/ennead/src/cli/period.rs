@@ -32,6 +32,10 @@ impl Period {
 }
 
 fn moment(text: &str) -> Result<Moment, &'static str> {
+    // First, because `Span` would read 14:05:00 as an age of 14 hours.
+    if text.split_once(':').is_some_and(|(hour, _)| hour.len() <= 2) {
+        return Err("add the date, as in \"2026-12-17 14:05\"; that is in UTC");
+    }
     let age =
         text.parse::<Span>().and_then(|it| it.to_duration(SpanRelativeTo::days_are_24_hours()));
     if let Some(seconds @ 1..) = age.ok().and_then(|age| u32::try_from(age.as_secs()).ok()) {
@@ -53,6 +57,8 @@ mod tests {
         assert_eq!(ages, seconds.map(|it| Ok(Moment::SecondsAgo(it))));
         let time = "2026-12-17T13:05:00Z".parse().unwrap();
         assert_eq!(moment("2026-12-17 14:05+01"), Ok(Moment::At(time)));
-        assert!(["0s", "30", "-5m", "14:05 CET"].iter().all(|text| moment(text).is_err()));
+        assert!(
+            ["0s", "30", "-5m", "14:05 CET", "14:05:00"].iter().all(|text| moment(text).is_err())
+        );
     }
 }

@@ -33,6 +33,7 @@ impl Command {
             | Self::Diagnose
             | Self::Console(_)
             | Self::Logs(_)
+            | Self::Events(_)
             | Self::Ssh(_)
             | Self::RedisCli(_)
             | Self::Kubectl(_)
@@ -55,7 +56,7 @@ impl Command {
                 SupabaseCommand::Import { .. } | SupabaseCommand::Test | SupabaseCommand::Grants,
             ) => Same,
             // It saves missing keys in the vault.
-            Self::Supabase(SupabaseCommand::Keys) => Upgrade,
+            Self::Supabase(SupabaseCommand::Keys { .. }) => Upgrade,
             Self::Cert(CertsCommand::List { .. }) => Any,
             Self::Cert(CertsCommand::Rotate(_)) => Same,
             Self::People(PeopleCommand::List { .. } | PeopleCommand::Key) => Any,
@@ -86,7 +87,7 @@ fn of_app(command: &AppCommand) -> VersionRule {
 
 fn of_database(command: &DatabaseCommand) -> VersionRule {
     match command {
-        DatabaseCommand::List
+        DatabaseCommand::List { .. }
         | DatabaseCommand::Queries(_)
         | DatabaseCommand::Sessions(_)
         | DatabaseCommand::Export { .. }
@@ -96,17 +97,18 @@ fn of_database(command: &DatabaseCommand) -> VersionRule {
         | DatabaseCommand::WriteAlone { .. } => Emergency,
         DatabaseCommand::Create { .. }
         | DatabaseCommand::Import(_)
+        | DatabaseCommand::Login(_)
         | DatabaseCommand::Drop { .. } => Same,
     }
 }
 
 fn of_backup(command: &BackupCommand) -> VersionRule {
     match command {
-        BackupCommand::List(_) | BackupCommand::Verify => Any,
+        BackupCommand::List(_) | BackupCommand::Verify { .. } => Any,
         BackupCommand::Create(_) | BackupCommand::Repair { .. } | BackupCommand::RemoveCopy => {
             Emergency
         }
-        BackupCommand::Test => Same,
+        BackupCommand::Test { .. } => Same,
     }
 }
 

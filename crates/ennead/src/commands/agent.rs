@@ -65,6 +65,9 @@ pub(crate) async fn run(command: &AgentCommand) -> Result<ExitCode, CommandError
             pools::run(&pools::Logins { database, certificate, console }).await;
         }
         AgentCommand::Availability => availability::run().await.or_exit(Exit::Internal)?,
+        AgentCommand::Incidents => {
+            ennead_node::incidents::run().await.map_err(CommandError::failed)?;
+        }
         AgentCommand::Liveness => ennead_node::liveness::run().await,
         AgentCommand::Scripts => asset_cache::run().await.or_exit(Exit::Internal)?,
         AgentCommand::Bypass { config } => bypass::run(config).await.or_exit(Exit::Internal)?,
@@ -325,6 +328,11 @@ async fn serve_key(id: &str) -> Result<ExitCode, CommandError> {
         Answer::Logs { of_runs, of_replicas } => {
             of_runs.lines().for_each(ui::line);
             return hand_over(of_replicas).await;
+        }
+        Answer::Lines { lines, json } => {
+            for line in &lines {
+                crate::output::print_log_line(line, json);
+            }
         }
         Answer::HandOver(argv) => return hand_over(argv).await,
     }

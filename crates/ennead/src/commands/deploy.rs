@@ -28,7 +28,7 @@ pub(crate) async fn run(global: &Global, args: &DeployArgs) -> Result<Exit, Comm
     let mut plan = phases::plan(&session, options, begun).await?;
 
     if args.dry_run {
-        ui::line(Box::pin(phases::dry_run(&session, plan, options)).await?);
+        ui::line(Box::pin(phases::dry_run(global, &session, plan, options, args.json)).await?);
         ui::say(
             "Nothing was changed or built. A deploy makes further checks, and may still refuse.",
         );

@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use camino::Utf8Path;
 use ennead_components::kubernetes::{ADMIN, API_PORT, administrator, kubectl};
 use ennead_deploy::cluster::server;
-use ennead_host::files;
+use ennead_host::input;
 use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_platform::Global;
 use ennead_platform::session::Session;
@@ -77,7 +77,7 @@ fn read_files(arguments: &[String]) -> Result<(Vec<String>, Option<String>), Com
                 rest.extend(["-f".to_owned(), path.to_owned()]);
             }
             Some(path) => {
-                let text = files::read_text(Utf8Path::new(path)).or_exit(Exit::Usage)?;
+                let text = input::settings(Utf8Path::new(path)).or_exit(Exit::Usage)?;
                 let missing = || CommandError::usage(format!("{path} does not exist"));
                 content.push(text.ok_or_else(missing)?);
             }

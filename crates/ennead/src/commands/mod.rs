@@ -18,6 +18,7 @@ pub(crate) mod diagnose;
 pub(crate) mod down;
 pub(crate) mod drill;
 pub(crate) mod etcd;
+pub(crate) mod events;
 pub(crate) mod init;
 pub(crate) mod kubernetes;
 #[cfg(target_os = "linux")]

@@ -94,7 +94,9 @@ pub(crate) async fn run(global: &Global, args: &StatusArgs) -> Result<Exit, Comm
         if !args.watch {
             return Ok(if status.is_well() { Exit::Done } else { Exit::Findings });
         }
-        clock::pause_for(WATCH_PAUSE).await;
+        // The guards need the API's requests to switch off dead servers.
+        let is_scarce = remaining < hourly / 2;
+        clock::pause_for(if is_scarce { Duration::from_mins(1) } else { WATCH_PAUSE }).await;
     }
 }
 

@@ -1,6 +1,6 @@
 //! `ennead vpn`: manages access to the private networks.
 
-use ennead_components::vpn::{Person, gateways};
+use ennead_components::vpn::{Login, Person, gateways};
 use ennead_host::{clock, files};
 use ennead_model::{Node, PersonName, Ref, RefKind, RefResolver as _, SiteName, components};
 use ennead_platform::Global;
@@ -12,14 +12,40 @@ use ennead_vault::new_wireguard_key;
 use jiff::Timestamp;
 use serde::Serialize;
 
+use crate::cli::database::LoginArgs;
 use crate::cli::vpn::VpnAddArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
+use crate::lockout::Up;
+use crate::people::logins;
 use crate::people::vpn_file::{VpnFile, people_error};
 use crate::profile::{Gateway, Profile};
 use crate::ui::{self, Cell, Tone};
 
 pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, CommandError> {
+    let session = Box::pin(add_person(global, args, None)).await?;
+    ui::say(format!("{} is added; `ennead up` lets them in.", args.name));
+    warn_of_studio(session.spec());
+    Ok(Exit::Done)
+}
+
+/// Adds a person who reaches only one database.
+pub(crate) async fn add_login(
+    global: &Global,
+    args: &LoginArgs,
+    up: &impl Up,
+) -> Result<Exit, CommandError> {
+    let login = Login { database: args.database.clone(), writes: args.write };
+    Box::pin(add_person(global, &args.person, Some(login))).await?;
+    let admitted = up().await;
+    admitted.map_err(|error| error.hint("the profile and the URL work once `ennead up` has passed"))
+}
+
+async fn add_person(
+    global: &Global,
+    args: &VpnAddArgs,
+    login: Option<Login>,
+) -> Result<Session, CommandError> {
     let now = clock::now();
     let expires = parse_expires(&args.expires, now).map_err(people_error)?;
     // Check the site's name before contacting the cloud.
@@ -37,7 +63,9 @@ pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, Comm
     let (private_key, public_key) = new_wireguard_key();
     let options = &spec.options.vpn;
     let person = people.add(&args.name, &public_key, expires, options.prefix);
-    let person = person.map_err(people_error)?;
+    let person = Person { login, ..person.map_err(people_error)? };
+    people.people.pop();
+    people.people.push(person.clone());
 
     let session = Session::open(global).await?;
     session.observe_cloud().await?;
@@ -52,11 +80,19 @@ pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, Comm
         others: others.into_iter().filter_map(|node| describe(&session, node).ok()).collect(),
     };
 
-    let add = async { hand_over(&profile, args, &store, &people) };
-    session.audited(&format!("vpn add {}", person.name), 1, add).await?;
-    ui::say(format!("{} is added; `ennead up` lets them in.", person.name));
-    warn_of_studio(session.spec());
-    Ok(Exit::Done)
+    let add = async {
+        let url = logins::create(&session, &person, &gateway.site).await?;
+        hand_over(&profile, args, &store, &people)?;
+        if let Some(url) = url {
+            ui::say(
+                "With that profile connected, this URL opens the database. It is shown only once:",
+            );
+            ui::line(url);
+        }
+        Ok(())
+    };
+    session.audited(&crate::people::adding_command(&person), 1, Box::pin(add)).await?;
+    Ok(session)
 }
 
 /// Writes or prints the profile, and saves the person's data without the private key.
@@ -155,12 +191,15 @@ fn describe(session: &Session, node: &Node) -> Result<Gateway, CommandError> {
 pub(crate) async fn remove(global: &Global, name: &PersonName) -> Result<Exit, CommandError> {
     let store = VpnFile::lock(&global.spec)?;
     let mut people = store.load()?;
+    let removed: Vec<Person> =
+        people.people.iter().filter(|it| it.name == *name).cloned().collect();
     people.remove(name).map_err(people_error)?;
 
     let session = Session::open_to_change(global).await?;
     session.observe_cloud().await?;
     let removing = async {
         crate::people::revoke_keys(global, &session, &[], &[name.as_str()])?;
+        logins::remove(&session, &removed).await;
         store.save(&people)
     };
     session.audited(&format!("vpn remove {name}"), 1, removing).await?;

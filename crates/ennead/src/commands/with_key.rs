@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+use ennead_components::logs::Search;
 use ennead_deploy::deploy_keys::client::{self, Client};
 use ennead_deploy::deploy_keys::{Request, VARIABLE};
 use ennead_host::environment;
@@ -11,11 +12,8 @@ use ennead_platform::Global;
 use crate::cli;
 use crate::cli::apps::AppCommand;
 use crate::cli::logs::LogsArgs;
-use crate::error::{CommandError, OrExit as _};
-use crate::exit_code::Exit;
+use crate::error::CommandError;
 use crate::ui;
-
-const LINES: u32 = 50;
 
 /// Runs a command with the deploy key. Returns `None` if there is no key, or keys do not support
 /// the command.
@@ -56,16 +54,21 @@ pub(crate) async fn run(
 }
 
 fn logs(args: &LogsArgs) -> Result<Request, CommandError> {
-    let is_plain =
-        args.node.is_none() && args.level.is_none() && args.period.since.is_none() && !args.web;
-    match args.words.as_slice() {
-        [app] if is_plain => {
-            let app = app.parse().or_exit(Exit::Usage)?;
-            Ok(Request::Logs { app, lines: args.lines.unwrap_or(LINES), follow: args.follow })
-        }
-        _ => Err(CommandError::usage(
-            "a deploy key reads only the lines of an application's running replicas",
-        )
-        .hint("ennead logs APP [--lines COUNT] [--follow]")),
+    let refuse = |message| {
+        CommandError::usage(message).hint("ennead logs APP [WORDS] [--since TIME], or APP --follow")
+    };
+    let Some(app) = args.words.first().and_then(|word| word.parse::<AppName>().ok()) else {
+        return Err(refuse("a deploy key reads only the lines of its applications"));
+    };
+    args.period.times()?;
+
+    let search = args.search(Some(app.clone()));
+    let is_plain = search == Search { app: Some(app.clone()), ..Search::default() } && !args.json;
+    let lines = args.count();
+    match (is_plain, args.follow) {
+        _ if args.web => Err(refuse("a deploy key cannot open the search page")),
+        (true, follow) => Ok(Request::Logs { app, lines, follow }),
+        (false, true) => Err(refuse("a deploy key cannot follow a search")),
+        (false, false) => Ok(Request::Search { app, search, lines, json: args.json }),
     }
 }

@@ -1,6 +1,6 @@
 //! Answers the requests for dashboards, for the page of an application, and for log lines.
 
-use ennead_components::logs::{self, Moment, Search};
+use ennead_components::logs::{self, Level, Moment, Search};
 use ennead_console::Question;
 use ennead_console::board::{Board, Log, LogSearch, Subject};
 use ennead_console::view::Tone;
@@ -21,7 +21,6 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use super::apps::{OBJECTS, describe};
 use super::in_words;
 use super::panels::{dashboards, fill};
-use crate::cli::logs::Level;
 use crate::error::CommandError;
 
 /// How many pages are fetched at a time. A node allows ten SSH sessions.
@@ -101,7 +100,7 @@ async fn look(
         Subject::Logs(name) => {
             let app = fleet.apps.get(name.as_str()).map(|it| it.name.clone());
             let node = fleet.node(&name).map(|it| it.name.clone());
-            let levels = app.is_none().then(|| Level::Warning.names());
+            let level = app.is_none().then_some(Level::Warning);
             board.title = match (&app, &node) {
                 (Some(app), _) => format!("Logs of {app}"),
                 (None, Some(node)) => format!("Warnings and errors on {node}"),
@@ -111,7 +110,7 @@ async fn look(
             // The form stays after a wrong filter, so that it can be corrected.
             let form = Log { of: name, search: asked, ..Log::default() };
             board.log = Some(form.clone());
-            let log = log(session, &Search { app, node, levels, ..search }, LOG_LINES).await?;
+            let log = log(session, &Search { app, node, level, ..search }, LOG_LINES).await?;
             board.error = log.is_none().then(|| "No node has the component `logs`.".to_owned());
             board.log = log.map(|log| Log { lines: log.lines, older: log.older, ..form });
         }

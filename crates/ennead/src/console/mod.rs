@@ -19,10 +19,11 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use ennead_console::audit_report::Section;
 use ennead_console::view::Model;
 use ennead_console::{Access, Console, OpenPages, Order, Page, Question, router};
 use ennead_host::store;
-use ennead_host::{Command, Host as _, LocalHost, clock, environment, files};
+use ennead_host::{Command, Host as _, LocalHost, clock, environment, input};
 use ennead_model::sha256_hex;
 use ennead_platform::Global;
 use ennead_platform::session::{Session, cancelled_by_ctrl_c};
@@ -32,6 +33,7 @@ use tokio::sync::{mpsc, watch};
 
 use crate::cli::ConsoleArgs;
 use crate::error::{CommandError, OrExit as _};
+use crate::events::{DAY, Timeline};
 use crate::exit_code::Exit;
 use crate::{availability, ui};
 
@@ -102,6 +104,7 @@ async fn observe(
             () = apps::keep_asking(&session, shown, pages) => return,
             () = data::keep_asking(&session, shown, pages) => return,
             () = keep_reading_availability(&session, shown, pages) => return,
+            () = Box::pin(keep_reading_events(&session, shown, pages)) => return,
             () = reports::keep_listing(&session, shown, pages) => return,
             () = boards::keep_answering(&session, &mut questions) => return,
         };
@@ -118,6 +121,23 @@ async fn keep_reading_availability(session: &Session, shown: &Shown, pages: &Ope
         change(shown, |model| {
             (model.availability, model.observed.availability) = (sections.into(), Some(began));
         });
+        pause_after(began, Duration::from_mins(1)).await;
+    }
+}
+
+/// Keeps the "Events" page up to date. Never returns.
+async fn keep_reading_events(session: &Session, shown: &Shown, pages: &OpenPages) {
+    loop {
+        wait_for_visitors(shown, pages, Page::Events).await;
+        let began = clock::now();
+        let Timeline { events, gaps } = Timeline::collect(session, began - DAY, began).await;
+        let about = "The newest first. `ennead events --since` goes further back.";
+        let section = Section {
+            rows: events.iter().rev().map(|event| event.cells().into()).collect(),
+            gaps: gaps.iter().map(|gap| sentence(gap)).collect(),
+            ..Section::new("The last 24 hours", about, &["Time", "Kind", "What"])
+        };
+        change(shown, |model| (model.events, model.observed.events) = (vec![section], Some(began)));
         pause_after(began, Duration::from_mins(1)).await;
     }
 }
@@ -140,7 +160,7 @@ async fn changed_spec(global: &Global, sha256: &str) -> Session {
     let mut last = sha256.to_owned();
     loop {
         clock::pause_for(Duration::from_secs(1)).await;
-        let Ok(Some(text)) = files::read_text(&global.spec) else { continue };
+        let Ok(Some(text)) = input::settings(&global.spec) else { continue };
         if std::mem::replace(&mut last, sha256_hex(text)) != last {
             match Session::open(global).await {
                 Ok(session) => return session,

@@ -35,7 +35,7 @@ pub(super) fn dashboards(spec: &Spec, spec_path: &Utf8Path) -> Vec<Value> {
         if files::first_link(project, &path).is_some() {
             return None;
         }
-        files::read_text(&project.join(path)).ok()?
+        ennead_host::input::settings(&project.join(path)).ok()?
     });
 
     let mut all: Vec<Value> = Vec::new();

@@ -1,14 +1,16 @@
 //! Everyone who has access to the platform, for `people` and `audit report`.
 
+pub(crate) mod logins;
 pub(crate) mod vpn_file;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use ennead_audit::Run;
 use ennead_components::kubernetes;
+use ennead_components::vpn::{Login, Person};
 use ennead_deploy::cluster::Cluster;
 use ennead_deploy::deploy_keys::{Grant, uses};
-use ennead_host::{clock, files, store};
+use ennead_host::{clock, input, store};
 use ennead_model::{AppName, NodeName, PersonName};
 use ennead_platform::Global;
 use ennead_platform::progress::say_with_time;
@@ -61,6 +63,8 @@ pub(crate) enum Door {
         lines: Vec<String>,
     },
     Vpn,
+    /// A VPN profile that reaches only this database.
+    Login(Login),
     DeployKey {
         apps: Vec<AppName>,
     },
@@ -96,7 +100,7 @@ impl Door {
     pub(crate) fn reach(&self) -> Reach {
         match self {
             Self::Vault { .. } | Self::Ssh { .. } | Self::UnlistedSsh { .. } => Reach::Secrets,
-            Self::Vpn => Reach::Network,
+            Self::Vpn | Self::Login(_) => Reach::Network,
             Self::DeployKey { .. } => Reach::Applications,
         }
     }
@@ -111,6 +115,10 @@ impl Door {
                 format!("root on {}, by an SSH key that is not in the spec", nodes.join(", "))
             }
             Self::Vpn => "the private networks, by VPN".to_owned(),
+            Self::Login(Login { database, writes }) => {
+                let access = if *writes { "reads and writes" } else { "reads" };
+                format!("{access} the database {database}, with a login of their own")
+            }
             Self::DeployKey { apps } => {
                 let apps: Vec<&str> = apps.iter().map(AppName::as_str).collect();
                 format!("the applications {}, by a deploy key", apps.join(", "))
@@ -139,8 +147,9 @@ impl Ways {
         let runs = session.audited_runs().await?;
         let people = People::load(&People::beside(&global.spec)).map_err(people_error)?.people;
         for person in people.iter().filter(|person| !person.has_expired(clock::now())) {
-            let added_by = who_ran(session, &runs, &format!("vpn add {}", person.name));
-            let way = Way::new(person.name.as_str(), Door::Vpn);
+            let added_by = who_ran(session, &runs, &adding_command(person));
+            let way =
+                Way::new(person.name.as_str(), person.login.clone().map_or(Door::Vpn, Door::Login));
             all.ways.push(Way { expires: person.expires, added_by, ..way });
         }
 
@@ -187,13 +196,14 @@ pub(crate) async fn unlist(
     let mut ways = Ways::collect(global, session).await?.ways;
     ways.retain(|way| way.is_of(names));
 
-    let profiles = ways.iter().filter(|way| matches!(way.door, Door::Vpn));
+    let profiles = ways.iter().filter(|way| matches!(way.door, Door::Vpn | Door::Login(_)));
     let profiles: Vec<&str> = profiles.map(|way| way.name.as_str()).collect();
     revoke_keys(global, session, &ways, &profiles)?;
     if !profiles.is_empty() {
         let file = VpnFile::lock(&global.spec)?;
         let mut people = file.load()?;
-        people.people.retain(|person| !profiles.contains(&person.name.as_str()));
+        let leaving = people.people.extract_if(.., |it| profiles.contains(&it.name.as_str()));
+        logins::remove(session, &leaving.collect::<Vec<_>>()).await;
         file.save(&people)?;
     }
     if let Some(text) = edited_spec(global, &ways)? {
@@ -269,7 +279,7 @@ pub(crate) fn edited_spec(global: &Global, ways: &[Way]) -> Result<Option<String
     }
 
     let names = names.join(", ");
-    let text = files::read_text(&global.spec).or_exit(Exit::Usage)?.unwrap_or_default();
+    let text = input::settings(&global.spec).or_exit(Exit::Usage)?.unwrap_or_default();
     let text = without_ssh_keys(&text, &keys).ok_or_else(|| {
         CommandError::usage(format!("cannot edit {}", global.spec))
             .hint(format!("remove the keys of {names} from `ssh_public_keys` yourself"))
@@ -304,6 +314,17 @@ fn who_ran(session: &Session, runs: &[Run], command: &str) -> Option<String> {
     let who = &runs.iter().rfind(|run| run.command == command)?.who;
     let recipient = session.vault().recipients().find(|(_, key)| who.key.as_deref() == Some(*key));
     Some(recipient.map_or(who.name.as_str(), |(name, _)| name).to_owned())
+}
+
+/// Returns the command that has given a person access, as the audit log has it.
+pub(crate) fn adding_command(person: &Person) -> String {
+    match &person.login {
+        None => format!("vpn add {}", person.name),
+        Some(Login { database, writes }) => {
+            let write = if *writes { " --write" } else { "" };
+            format!("database login {database} {}{write}", person.name)
+        }
+    }
 }
 
 /// Returns a key's comment, or else its end. A node may have sent it, so it gets no control

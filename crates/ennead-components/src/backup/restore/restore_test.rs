@@ -7,6 +7,7 @@ use ennead_host::clock::{Stopwatch, now};
 use ennead_host::{Command, FileWrite, Host};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 
 use super::integrity::{Inspected, inspect};
 use super::scratch_database::Scratch;
@@ -21,6 +22,9 @@ use crate::stall::Job;
 /// The report. It is in the repositories' directory, so that it outlives the server if they are on
 /// a volume.
 pub(crate) const REPORT_PATH: &str = "/var/lib/pgbackrest/proof.json";
+const EARLIER_PATH: &str = "/var/lib/pgbackrest/earlier-proofs.json";
+/// Years of weekly tests.
+const EARLIER_MAX: usize = 300;
 /// The unit that tests the repository each week.
 pub(crate) const SERVICE: &str = "ennead-backup-prove.service";
 /// The timer that starts the test again after it has made way for a copy.
@@ -99,12 +103,29 @@ pub(crate) async fn prove(host: &dyn Host, order: Prove) -> Result<(), Component
         }
     };
 
-    let proof = Proof { at: now(), backup: newest.label, outcome };
-    let content = serde_json::to_vec(&proof).map_err(|error| failure(error.to_string()))?;
-    let (owner, group) = (USER.to_owned(), USER.to_owned());
-    host.write(&FileWrite { path: REPORT_PATH.into(), content, owner, group, mode: 0o644 }).await?;
-
+    keep(host, Proof { at: now(), backup: newest.label, outcome }).await?;
     failed.map_or(Ok(()), Err)
+}
+
+async fn keep(host: &dyn Host, proof: Proof) -> Result<(), ComponentError> {
+    // A damaged list must not hide the newest result.
+    let mut earlier = all_proofs(host).await.unwrap_or_default();
+    earlier.drain(..earlier.len().saturating_sub(EARLIER_MAX));
+    for (path, content) in [(EARLIER_PATH, json!(earlier)), (REPORT_PATH, json!(proof))] {
+        let (content, owner, group) = (content.to_string().into(), USER.into(), USER.into());
+        host.write(&FileWrite { path: path.into(), content, owner, group, mode: 0o644 }).await?;
+    }
+    Ok(())
+}
+
+/// Returns the reports of a node's restore tests, oldest first.
+pub async fn all_proofs(host: &dyn Host) -> Result<Vec<Proof>, ComponentError> {
+    let earlier = host.read(EARLIER_PATH.into()).await?.unwrap_or_else(|| b"[]".into());
+    let mut all: Vec<Proof> = serde_json::from_slice(&earlier)
+        .map_err(|error| failure(format!("{EARLIER_PATH} is damaged: {error}")))?;
+    all.extend(last_proof(host).await?);
+    all.dedup();
+    Ok(all)
 }
 
 /// Returns whether a copy is being made, or leaves too little room for the test of a backup.

@@ -133,7 +133,7 @@ postgresql:
     syslog_split_messages: 'off'
     syslog_sequence_numbers: 'off'
     logging_collector: 'off'
-    log_line_prefix: '%q%u@%d '
+    log_line_prefix: '%q%u@%d [%a] '
     # Logs slow queries with their plan. Unlike `log_min_duration_statement`, it never logs `ALTER ROLE ... PASSWORD`.
     session_preload_libraries: auto_explain
     auto_explain.log_min_duration: 1s
@@ -145,6 +145,15 @@ postgresql:
     # Otherwise, a vacuum on the primary cancels long queries on replicas.
     hot_standby_feedback: 'on'
     shared_preload_libraries: '{{ preloaded }}'
+    # The roles of people record everything. pgaudit leaves out passwords and the values of parameters.
+    pgaudit.log: 'ddl, role'
+    pgaudit.log_catalog: 'off'
+    pgaudit.log_relation: 'on'
+{%- if !audited_tables.is_empty() %}
+    # pgaudit records what this role may do. `ennead-slots.service` grants it these tables.
+    pgaudit.role: '{{ ennead_database::superuser::AUDIT_ROLE }}'
+    ennead.audited_tables: '{{ audited_tables|join(" ") }}'
+{%- endif %}
     # Such statements may contain passwords.
     pg_stat_statements.track_utility: 'off'
 {%- if let Some(database) = cron_database %}

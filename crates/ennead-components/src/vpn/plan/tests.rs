@@ -45,6 +45,7 @@ fn person(name: &str, last: u8, expires: Option<i64>) -> Person {
         public_key: format!("{}=", "a".repeat(43)),
         address: Ipv4Addr::new(10, 255, 255, last),
         expires: expires.map(|second| jiff::Timestamp::from_second(second).unwrap()),
+        login: None,
     }
 }
 

@@ -1,12 +1,13 @@
 //! `ennead audit report`: one page for a manager or an auditor, from what the platform has
 //! recorded.
 
+mod links;
 mod requests;
 
 use std::collections::BTreeMap;
 
 use ennead_audit::{Ending, Run, Verdict};
-use ennead_components::backup::restore::restore_test::Outcome;
+use ennead_components::backup::restore::restore_test::{Outcome, all_proofs};
 use ennead_components::{InstanceStatus as _, disks};
 use ennead_console::audit_report::{Report, Section};
 use ennead_host::{clock, files};
@@ -18,7 +19,7 @@ use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
 use crate::cli::audit::ReportArgs;
-use crate::error::{CommandError, OrExit as _};
+use crate::error::{CommandError, OrExit as _, chain};
 use crate::exit_code::Exit;
 use crate::people::{Way, Ways};
 use crate::{availability, ui};
@@ -62,19 +63,25 @@ pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, Comm
             other_failures,
             requests::section(&session, seconds).await,
             changes("Drills", drills, recent(), &["drill"]),
-            restore_tests(&session).await,
+            restore_tests(&session, since).await,
             changes("Restores", "Restores that operators started.", recent(), &["restore"]),
             changes("Updates", updates, recent(), &["update", "replace"]),
             changes("Deploys", deploys, recent(), &["deploy", "rollback"]),
             access,
             direct_access(recent().filter(|run| run.ending == Ending::Access)),
             encryption(&session, &inventory),
+            links::section(&session, &inventory).await,
         ])
     };
     let sections = tell_while("collecting the records", Box::pin(sections)).await?;
 
     let period = format!("From {} to {}", minute(since), minute(now));
-    let page = Report { platform: session.spec().platform.clone(), period, sections }.html();
+    let report = Report { platform: session.spec().platform.clone(), period, sections };
+    if args.json {
+        ui::json(&report);
+        return Ok(Exit::Done);
+    }
+    let page = report.html();
     files::write(&args.out, page.or_exit(Exit::Internal)?).or_exit(Exit::Usage)?;
     ui::say(format!("The report is in {}.", args.out));
     Ok(Exit::Done)
@@ -116,29 +123,38 @@ fn direct_access<'a>(runs: impl Iterator<Item = &'a Run>) -> Section {
     let rows = times.into_iter().filter_map(|((who, what), times)| {
         Some(vec![who.to_owned(), what.to_owned(), times.len().to_string(), minute(*times.last()?)])
     });
-    let about = "Shells and consoles that were opened. What was done in them is not recorded.";
+    let about = "Shells and consoles that were opened. The logs have the statements of `psql`; what was done in the others is not recorded.";
     Section {
         rows: rows.collect(),
         ..Section::new("Direct access", about, &["Who", "What", "Times", "Last"])
     }
 }
 
-async fn restore_tests(session: &Session) -> Section {
-    let about = "Each week, the newest backup is restored and every table is checked. Only the last result is kept.";
-    let mut section = Section::new("Restore tests", about, &["Backups on", "When", "Result"]);
-    let repositories = backups::repositories(session.spec()).unwrap_or_default();
-    for listed in backups::look(session, &repositories).await {
-        let Some(proof) = listed.last_proof else {
-            let why = listed.error.unwrap_or_else(|| "they have not been tested yet".to_owned());
-            section.gaps.push(format!("Backups on {}: {why}.", listed.repository));
-            continue;
+async fn restore_tests(session: &Session, since: Timestamp) -> Section {
+    let about = "Each week, the newest backup is restored and every table is checked.";
+    let mut section = Section::new("Restore tests", about, &["Tested on", "When", "Result"]);
+    for node in backups::copy_nodes(session.spec()).unwrap_or_default() {
+        let mut proofs = match all_proofs(&session.host(&node)).await {
+            Ok(proofs) => proofs,
+            Err(error) => {
+                section.gaps.push(format!("The tests on {node} are not known: {}.", chain(&error)));
+                continue;
+            }
         };
+        proofs.retain(|proof| proof.at >= since);
+        if proofs.is_empty() {
+            section.gaps.push(format!("{node} has tested no backup in this period."));
+        }
 
-        let result = match proof.outcome {
-            Outcome::Whole { tables, rows, .. } => format!("passed: {tables} tables, {rows} rows"),
-            Outcome::Failed { why } => format!("failed: {why}"),
-        };
-        section.rows.push(vec![listed.repository.to_owned(), minute(proof.at), result]);
+        for proof in proofs {
+            let result = match proof.outcome {
+                Outcome::Whole { tables, rows, .. } => {
+                    format!("passed: {tables} tables, {rows} rows")
+                }
+                Outcome::Failed { why } => format!("failed: {why}"),
+            };
+            section.rows.push(vec![node.to_string(), minute(proof.at), result]);
+        }
     }
     section
 }

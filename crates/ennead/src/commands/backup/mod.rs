@@ -25,6 +25,7 @@ use ennead_platform::{Global, volumes};
 use ennead_terminal::units::{ago, size};
 use futures::future::join_all;
 use jiff::Timestamp;
+use serde_json::json;
 
 use crate::cli::backup::{BackupCommand, ListArgs};
 use crate::error::{CommandError, chain};
@@ -53,11 +54,13 @@ pub(crate) async fn run(global: &Global, command: &BackupCommand) -> Result<Exit
         BackupCommand::List(args) => {
             list(&session, &find_repositories(&session).await?, args.json).await
         }
-        BackupCommand::Verify => verify(&session, &find_repositories(&session).await?).await,
-        BackupCommand::Test => {
+        BackupCommand::Verify { json } => {
+            verify(&session, &find_repositories(&session).await?, *json).await
+        }
+        BackupCommand::Test { json } => {
             let names = copy_nodes(session.spec())?;
             session.observe_cloud().await?;
-            prove(&session, &names).await
+            prove(&session, &names, *json).await
         }
         BackupCommand::Repair { to } => {
             let all = find_repositories(&session).await?;
@@ -168,7 +171,7 @@ fn unchecked_text(indexes: &[String]) -> String {
 }
 
 /// Checks all repositories in parallel, because each works on its own node.
-async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandError> {
+async fn prove(session: &Session, names: &[NodeName], json: bool) -> Result<Exit, CommandError> {
     let has_disks = session.spec().fleet.running(components::BACKUP).next().is_some();
     if has_disks && session.spec().options.backup.bucket.is_some() {
         ui::say(
@@ -183,10 +186,13 @@ async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandErr
         prove_now(&host).await.map_err(|error| chain(&error))
     }));
 
-    let mut failed = Vec::new();
+    let show = |text: String| if json { ui::say(text) } else { ui::line(text) };
+    let (mut failed, mut results) = (Vec::new(), Vec::new());
     for (name, proof) in names.iter().zip(tell_while("testing the backups", proofs).await) {
         let is_whole = matches!(&proof, Ok(Proof { outcome: Outcome::Whole { .. }, .. }));
-        ui::line(format!("{name}: {}", proof.as_ref().map_or_else(String::clone, proof_text)));
+        show(format!("{name}: {}", proof.as_ref().map_or_else(String::clone, proof_text)));
+        let (proof, error) = (proof.as_ref().ok(), proof.as_ref().err());
+        results.push(json!({ "node": name, "proof": proof, "error": error }));
         if !is_whole {
             failed.push(name.as_str());
         }
@@ -195,17 +201,20 @@ async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandErr
     for node in session.spec().fleet.running(volume_backup::NAME) {
         let name = &node.name;
         match volumes::run_task(session, name, volume_backup::Task::Prove).await {
-            Ok(()) => ui::line(format!(
+            Ok(()) => show(format!(
                 "{name}: the backups of volumes are {}",
                 ui::paint("whole", Tone::Good)
             )),
             Err(why) => {
-                ui::line(format!("{name}: {}: {why}", ui::paint("FAILED", Tone::Bad)));
+                show(format!("{name}: {}: {why}", ui::paint("FAILED", Tone::Bad)));
                 failed.extend((!failed.contains(&name.as_str())).then_some(name.as_str()));
             }
         }
     }
 
+    if json {
+        ui::json(&json!({ "databases": results, "failed": failed }));
+    }
     if failed.is_empty() {
         return Ok(Exit::Done);
     }
@@ -215,27 +224,36 @@ async fn prove(session: &Session, names: &[NodeName]) -> Result<Exit, CommandErr
     ))
 }
 
-async fn verify(session: &Session, repositories: &[Repository<'_>]) -> Result<Exit, CommandError> {
+async fn verify(
+    session: &Session,
+    repositories: &[Repository<'_>],
+    json: bool,
+) -> Result<Exit, CommandError> {
     let stanza = &session.spec().platform;
     let results = join_all(repositories.iter().map(|it| async move {
         let (_, host) = maker(session.pool(), it).await?;
         contents::verify(&host, stanza, it.store).await.map_err(|error| chain(&error))
     }));
 
-    let mut damaged = Vec::new();
+    let show = |text: String| if json { ui::say(text) } else { ui::line(text) };
+    let (mut damaged, mut listed) = (Vec::new(), Vec::new());
     for (Repository { name, .. }, problems) in repositories.iter().zip(results.await) {
         let problems = problems.unwrap_or_else(|error| vec![error]);
         let (word, tone) =
             if problems.is_empty() { ("whole", Tone::Good) } else { ("DAMAGED", Tone::Bad) };
-        ui::line(format!("{name} is {}", ui::paint(word, tone)));
+        show(format!("{name} is {}", ui::paint(word, tone)));
         for line in &problems {
-            ui::line(format!("  {line}"));
+            show(format!("  {line}"));
         }
+        listed.push(json!({ "repository": name, "problems": problems }));
         if !problems.is_empty() {
             damaged.push(*name);
         }
     }
 
+    if json {
+        ui::json(&listed);
+    }
     if damaged.is_empty() {
         return Ok(Exit::Done);
     }

@@ -339,7 +339,7 @@ async fn read_source() -> Result<Source, CommandError> {
         ui::say("URL of the source (not shown):");
         terminal::read_hidden().await.or_exit(Exit::Usage)?.unwrap_or_default()
     } else {
-        terminal::read_piped().unwrap_or_default()
+        terminal::read_piped().or_exit(Exit::Usage)?
     };
 
     let source = Source::from_url(url.expose_secret()).map_err(|error| {

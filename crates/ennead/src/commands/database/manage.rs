@@ -9,20 +9,36 @@ use ennead_platform::import::Job;
 use ennead_platform::session::Session;
 use ennead_platform::tunnel::Tunnel;
 use ennead_terminal::confirm::require_name;
+use ennead_terminal::units::size;
+use serde::{Deserialize, Serialize};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;
 
-pub(super) async fn list(session: &Session) -> Result<(), CommandError> {
-    let sql = "SELECT datname, pg_get_userbyid(datdba), pg_size_pretty(pg_database_size(oid)), coalesce(datlocale, datcollate) \
-               FROM pg_database WHERE datname NOT IN ('postgres', 'ennead-platform', 'template0', 'template1') ORDER BY 1";
-    let rows = query(session, &primary(session).await?, sql).await?;
-    ui::table(
-        &["NAME", "OWNER", "SIZE", "ORDER"],
-        rows.lines().map(|row| row.split('|').map(Into::into).collect()).collect(),
-    );
+/// A database in the output of `list --json`.
+#[derive(Serialize, Deserialize)]
+struct Listed {
+    name: String,
+    owner: String,
+    bytes: u64,
+    /// How it sorts text.
+    order: String,
+}
+
+pub(super) async fn list(session: &Session, json: bool) -> Result<(), CommandError> {
+    let sql = "SELECT to_json(ARRAY(SELECT json_build_object('name', datname, 'owner', pg_get_userbyid(datdba), \
+               'bytes', pg_database_size(oid), 'order', coalesce(datlocale, datcollate)) FROM pg_database \
+               WHERE datname NOT IN ('postgres', 'ennead-platform', 'template0', 'template1') ORDER BY datname))";
+    let answer = query(session, &primary(session).await?, sql).await?;
+    let listed: Vec<Listed> = serde_json::from_str(&answer).or_exit(Exit::Internal)?;
+    if json {
+        ui::json(&listed);
+    } else {
+        let row = |it: Listed| [it.name, it.owner, size(it.bytes), it.order].map(Into::into).into();
+        ui::table(&["NAME", "OWNER", "SIZE", "ORDER"], listed.into_iter().map(row).collect());
+    }
     Ok(())
 }
 

@@ -49,7 +49,9 @@ pub(crate) async fn run_psql(global: &Global, args: &PsqlArgs) -> Result<ExitCod
         ask(&session, &node, &stand_in).await?
     };
     let role = role.as_ref();
-    let psql = if args.copy { copy.psql(name, role) } else { interactive_psql(name, role) };
+    let person = ennead_host::environment::person();
+    let psql =
+        if args.copy { copy.psql(name, role) } else { interactive_psql(name, role, Some(&person)) };
     let command = psql.args(&args.arguments).into_argv();
 
     session
@@ -92,7 +94,11 @@ pub(crate) async fn run(global: &Global, command: &DatabaseCommand) -> Result<Ex
         DatabaseCommand::Switchover { to } => return switch_over(global, to.as_ref()).await,
         DatabaseCommand::WriteAlone { yes } => return write_alone(global, *yes).await,
         DatabaseCommand::Import(args) => return import::run(&open(&args.name).await?, args).await,
-        DatabaseCommand::List => manage::list(&Session::open(global).await?).await?,
+        DatabaseCommand::List { json } => {
+            manage::list(&Session::open(global).await?, *json).await?;
+        }
+        // `main.rs` runs it, because it calls `up`.
+        DatabaseCommand::Login(_) => {}
         DatabaseCommand::Queries(args) => queries::run(&Session::open(global).await?, args).await?,
         DatabaseCommand::Sessions(args) => {
             sessions::run(&Session::open(global).await?, args).await?;

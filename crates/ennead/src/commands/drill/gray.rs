@@ -6,6 +6,7 @@ use ennead_drill::GRAY_FAILURE;
 use ennead_drill::drills::gray::{self, Options, Row};
 use ennead_model::NodeName;
 use ennead_platform::Global;
+use serde_json::json;
 
 use crate::cli::drill::GrayArgs;
 use crate::error::CommandError;
@@ -32,7 +33,20 @@ pub(super) async fn run(global: &Global, args: &GrayArgs) -> Result<Exit, Comman
         node: args.node.as_ref(),
         app: args.app.as_ref(),
     };
-    Box::pin(gray::run(global, &options, show)).await
+    Box::pin(gray::run(global, &options, if args.output.json { show_json } else { show })).await
+}
+
+fn show_json(rows: &[Row]) {
+    let fault = |row: &Row| {
+        let (impact, writes) = (row.impact.as_ref(), &row.writes);
+        let requests = impact.map(|it| {
+            json!({ "sent": it.sent, "failed": it.failed, "outage_s": it.outage.as_secs_f64() })
+        });
+        json!({ "fault": row.fault, "node": row.node, "reasons": row.reasons, "requests": requests,
+            "writes": writes, "powered_off": row.powered_off, "alert": row.alert })
+    };
+    let passed = rows.iter().all(|row| row.reasons.is_empty());
+    ui::json(&json!({ "passed": passed, "faults": rows.iter().map(fault).collect::<Vec<_>>() }));
 }
 
 fn show(rows: &[Row]) {

@@ -53,7 +53,7 @@ fn read<T>(
     if !files::exists(path).unwrap_or(false) {
         return Err(wrong(option, "it takes the name of a file, and there is no such file"));
     }
-    let text = files::read_text(path).or_exit(Exit::Usage)?.unwrap_or_default();
+    let text = ennead_host::input::settings(path).or_exit(Exit::Usage)?.unwrap_or_default();
     parse(&text).map_err(|why| wrong(path.as_str(), &why))
 }
 

@@ -15,7 +15,7 @@ use ennead_platform::Global;
 use ennead_platform::operation::confirm;
 use ennead_platform::session::check_spec;
 
-use crate::cli::drill::DrillCommand;
+use crate::cli::drill::{DrillCommand, Output};
 use crate::error::CommandError;
 use crate::exit_code::Exit;
 use crate::ui;
@@ -37,36 +37,41 @@ pub(crate) async fn run(
     match command {
         DrillCommand::List { json } => Ok(show_list(*json)),
         DrillCommand::All(args) => Box::pin(all::run(global, args, yes)).await,
-        DrillCommand::CacheNodeLoss { target, limit } => {
-            cache::run(global, &limit.apply_to(CACHE_NODE_LOSS), target.as_ref(), show).await
+        DrillCommand::CacheNodeLoss { target, limit, output } => {
+            cache::run(global, &limit.apply_to(CACHE_NODE_LOSS), target.as_ref(), show(output))
+                .await
         }
-        DrillCommand::LbLoss { site, limit } => {
-            entry::run(global, limit.apply_to(LB_LOSS), site.as_ref(), show).await
+        DrillCommand::LbLoss { site, limit, output } => {
+            entry::run(global, limit.apply_to(LB_LOSS), site.as_ref(), show(output)).await
         }
-        DrillCommand::SiteEntryLoss { site, limit } => {
-            entry::run(global, limit.apply_to(SITE_ENTRY_LOSS), site.as_ref(), show).await
+        DrillCommand::SiteEntryLoss { site, limit, output } => {
+            entry::run(global, limit.apply_to(SITE_ENTRY_LOSS), site.as_ref(), show(output)).await
         }
-        DrillCommand::ControlNodeLoss { target, limit } => {
-            control::run(global, &limit.apply_to(CONTROL_NODE_LOSS), target.as_ref(), show).await
+        DrillCommand::ControlNodeLoss { target, limit, output } => {
+            control::run(global, &limit.apply_to(CONTROL_NODE_LOSS), target.as_ref(), show(output))
+                .await
         }
-        DrillCommand::AppNodeLoss { app, limit } => {
+        DrillCommand::AppNodeLoss { app, limit, output } => {
             apps::run(
                 global,
                 &limit.apply_to(APP_NODE_LOSS),
                 app.as_ref(),
                 Scenario::NodeLoss,
-                show,
+                show(output),
             )
             .await
         }
-        DrillCommand::DeployUnderLoad { app } => {
-            apps::run(global, &DEPLOY_UNDER_LOAD, app.as_ref(), Scenario::Changes, show).await
+        DrillCommand::DeployUnderLoad { app, output } => {
+            apps::run(global, &DEPLOY_UNDER_LOAD, app.as_ref(), Scenario::Changes, show(output))
+                .await
         }
-        DrillCommand::UpdateUnderLoad { app } => update::run(global, app.as_ref(), show).await,
+        DrillCommand::UpdateUnderLoad { app, output } => {
+            update::run(global, app.as_ref(), show(output)).await
+        }
         DrillCommand::GrayFailure(args) => Box::pin(gray::run(global, args)).await,
         DrillCommand::Load(args) => load::run(global, args).await,
         DrillCommand::Soak(args) => {
-            soak::run(global, args.duration, args.seed, args.app.as_ref(), show).await
+            soak::run(global, args.duration, args.seed, args.app.as_ref(), show(&args.output)).await
         }
         // The database's drills were handled above, and `new-project` in `main.rs`.
         _ => Ok(Exit::Done),
@@ -85,7 +90,14 @@ fn confirm_outside_the_lab(global: &Global) -> Result<(), CommandError> {
     confirm(&spec.platform)
 }
 
-fn show(summary: &Summary) {
+fn show(output: &Output) -> fn(&Summary) {
+    let as_json = |Summary { title, passed, details, .. }: &Summary| {
+        ui::json(&serde_json::json!({ "drill": title, "passed": passed, "details": details }));
+    };
+    if output.json { as_json } else { show_text }
+}
+
+fn show_text(summary: &Summary) {
     ui::line(format!("{} {}", if summary.passed { "PASS" } else { "FAIL" }, summary.title));
     for detail in &summary.details {
         ui::line(format!("  {detail}"));

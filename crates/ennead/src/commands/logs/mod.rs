@@ -20,11 +20,10 @@ use jiff::Timestamp;
 use crate::cli::logs::LogsArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
+use crate::output::print_log_line;
 use crate::ui;
 
-/// Default number of lines.
-const DEFAULT_LINES: u32 = 50;
-/// Default number of lines with `--since`, and the maximum per request while following.
+/// The maximum number of lines per request while following.
 const LINES_MAX: u32 = 10_000;
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
 /// How late a line may arrive and still be printed while following.
@@ -52,8 +51,7 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
         return page::open(&session, &stores, search).await.map(ExitCode::from);
     }
 
-    let has_start = search.since.is_some();
-    let count = args.lines.unwrap_or(if has_start { LINES_MAX } else { DEFAULT_LINES });
+    let count = args.count();
     let begun = Stopwatch::start();
     let lines = newest(&session, &stores, &search, count).await?;
     if lines.is_empty() && !args.follow {
@@ -64,7 +62,7 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
             ui::say(format!("`{word}` is not an application. The spec has: {}.", apps.join(", ")));
         }
     }
-    if has_start && lines.len() >= count as usize {
+    if search.since.is_some() && lines.len() >= count as usize {
         ui::say(format!("Only the newest {count} lines; `-n COUNT` prints more."));
     }
 
@@ -83,16 +81,7 @@ pub(crate) async fn run(global: &Global, args: &LogsArgs) -> Result<ExitCode, Co
 /// Converts the arguments to a search. The first word may be the name of an application.
 fn search(session: &Session, args: &LogsArgs) -> Search {
     let name = args.words.first().and_then(|word| word.parse::<AppName>().ok());
-    let app = name.filter(|name| session.spec().fleet.apps.contains_key(name));
-    let words = if app.is_some() { &args.words[1..] } else { &args.words[..] };
-    Search {
-        node: args.node.clone(),
-        levels: args.level.map(crate::cli::logs::Level::names),
-        since: args.period.since,
-        until: args.period.until,
-        words: words.to_vec(),
-        app,
-    }
+    args.search(name.filter(|name| session.spec().fleet.apps.contains_key(name)))
 }
 
 /// Prints the logs of an application's running replicas, for platforms without a log store.
@@ -108,7 +97,7 @@ async fn from_kubernetes(
             .hint("add `logs` to the components of two nodes, then run `ennead up`")
             .hint("`ennead logs APP` prints an application's lines without it"));
     };
-    let command = logs_command(app, args.lines.unwrap_or(DEFAULT_LINES), args.follow);
+    let command = logs_command(app, args.count(), args.follow);
     session.shell(&server(session).await?.name, &command).await.map(ExitCode::from)
 }
 
@@ -160,7 +149,7 @@ impl Printed {
         let Ok(mut printed) = self.lines.lock() else { return };
         for line in lines {
             if Some(line.time) >= after && !printed.contains(&line) {
-                ui::line(if self.json { json_line(&line) } else { format_line(&line) });
+                print_log_line(&line, self.json);
                 printed.insert(line);
             }
         }
@@ -168,46 +157,5 @@ impl Printed {
         while printed.len() > REMEMBERED {
             printed.pop_first();
         }
-    }
-}
-
-fn json_line(Line { time, node, program, text, .. }: &Line) -> String {
-    serde_json::json!({ "time": time, "node": node, "program": program, "text": text }).to_string()
-}
-
-/// Formats a line. Logged text may come from attackers, so it must not control the terminal or look
-/// like another line.
-fn format_line(line: &Line) -> String {
-    let time = line.time.strftime("%Y-%m-%d %H:%M:%SZ");
-    let raw = format!("{time} {} {}: {}", line.node, line.program, line.text.trim_end());
-
-    let mut text = String::new();
-    for char in raw.chars() {
-        match char {
-            '\n' => text.push_str("\n    "),
-            '\t' => text.push(char),
-            char if char.is_control() => text.extend(char.escape_default()),
-            char => text.push(char),
-        }
-    }
-    text
-}
-
-#[cfg(test)]
-mod tests {
-    use ennead_components::logs::Line;
-
-    use super::format_line;
-
-    #[test]
-    fn a_line_cannot_control_the_terminal_or_look_like_two() {
-        let line = Line {
-            time: "2026-12-20T13:59:19.5Z".parse().unwrap(),
-            node: "shop-1".to_owned(),
-            program: "web".to_owned(),
-            process: String::new(),
-            text: "a\u{1b}[2J\nb".to_owned(),
-        };
-        assert_eq!(format_line(&line), "2026-12-20 13:59:19Z shop-1 web: a\\u{1b}[2J\n    b");
     }
 }

@@ -1,7 +1,7 @@
 //! Lends a first run the bucket for backups and the receivers of alerts of the operator's own spec.
 
 use camino::Utf8Path;
-use ennead_host::{clock, files};
+use ennead_host::{clock, input};
 use ennead_model::{Ref, RefKind, RefResolver as _};
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, check_spec, vault_error};
@@ -27,7 +27,7 @@ impl Lender {
     /// Reads a spec and its secrets, and changes neither.
     pub(super) fn open(global: &Global, path: &Utf8Path) -> Result<Self, CommandError> {
         let (spec, _) = check_spec(path)?.accepted()?;
-        let text = files::read_text(path).or_exit(Exit::Usage)?.unwrap_or_default();
+        let text = input::settings(path).or_exit(Exit::Usage)?.unwrap_or_default();
 
         let global = Global { spec: path.to_owned(), ..global.clone() };
         let vault = OperatorVault::of(&global, &spec).preview(false);

@@ -38,22 +38,30 @@ pub(crate) async fn run(global: &Global, command: &SupabaseCommand) -> Result<Ex
             .hint("add [supabase] with `host`; see docs/guide/supabase.md")
     })?;
 
-    match command {
+    let json = match command {
         SupabaseCommand::Test => return test(global, &session).await,
         SupabaseCommand::Grants => return Box::pin(grants(&session)).await,
         SupabaseCommand::Import { confirm, allow_more_open } => {
             return Box::pin(import::run(&session, confirm.as_deref(), *allow_more_open)).await;
         }
-        SupabaseCommand::Keys => {}
-    }
+        SupabaseCommand::Keys { json } => *json,
+    };
 
     let url = format!("https://{}", apps::host(&session.spec().context(), rest));
-    ui::line(format!("SUPABASE_URL={url}"));
-    ui::line(format!("SUPABASE_JWKS_URL={url}/auth/v1/.well-known/jwks.json"));
+    // These are the variables of Supabase's examples.
+    let jwks = format!("{url}/auth/v1/.well-known/jwks.json");
+    let mut variables =
+        vec![("SUPABASE_URL".to_owned(), url), ("SUPABASE_JWKS_URL".to_owned(), jwks)];
     for name in api_keys() {
         let key = session.vault().resolve(&key(name)).or_exit(Exit::Internal)?;
-        // These are the variables of Supabase's examples.
-        ui::line(format!("SUPABASE_{}_KEY={key}", name.to_uppercase()));
+        variables.push((format!("SUPABASE_{}_KEY", name.to_uppercase()), key));
+    }
+    if json {
+        ui::json(&std::collections::BTreeMap::from_iter(variables));
+    } else {
+        for (name, value) in variables {
+            ui::line(format!("{name}={value}"));
+        }
     }
 
     ui::say(
