@@ -16,14 +16,26 @@ def logged(pattern):
 
 
 def login(name, writes=False):
-    ask({"open-tunnel": {"database": "shop", "role": name, "password": "hunter2", "writes": writes, "until": "infinity"}})
+    ask(
+        {
+            "open-tunnel": {
+                "database": "shop",
+                "role": name,
+                "password": "hunter2",
+                "writes": writes,
+                "until": "infinity",
+            }
+        }
+    )
     return {"role": name, "database": "shop"}
 
 
 def setUpModule():
     nodes = json.loads(Path("/srv/files.json").read_text()).values()
     config = next(it["/etc/patroni/config.yml"] for it in nodes if "/etc/patroni/config.yml" in it)
-    settings = re.findall(r"^    ((?:pgaudit|ennead)\.\w+|log_line_prefix|shared_preload_libraries): (.*)", config, re.M)
+    settings = re.findall(
+        r"^    ((?:pgaudit|ennead)\.\w+|log_line_prefix|shared_preload_libraries): (.*)", config, re.MULTILINE
+    )
     output("ip", "link", "set", "lo", "up", user="root")
     output("initdb", "--no-sync", "--auth=trust", "/tmp/data")
     with open("/tmp/data/postgresql.conf", "a") as file:
@@ -50,8 +62,15 @@ class Tests(unittest.TestCase):
         argv = ["psql", "-h", "/tmp", "-U", APP["role"], "shop", "-c", text]
         process = start(*argv, env={"PGAPPNAME": name})
         self.addCleanup(process.wait)
-        self.addCleanup(sql, f"SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE application_name = '{name}'", "-h", "/tmp")
-        running = f"SELECT FROM pg_stat_activity WHERE application_name = '{name}' AND wait_event_type IN ('Lock', 'Timeout')"
+        self.addCleanup(
+            sql,
+            f"SELECT pg_terminate_backend(pid, 5000) FROM pg_stat_activity WHERE application_name = '{name}'",
+            "-h",
+            "/tmp",
+        )
+        running = (
+            f"SELECT FROM pg_stat_activity WHERE application_name = '{name}' AND wait_event_type IN ('Lock', 'Timeout')"
+        )
         wait_until("it runs", lambda: sql(f"SELECT EXISTS ({running})", "-h", "/tmp") == "t")
 
     def test_a_person_reads_later_tables_under_her_name_until_she_is_removed(self):
@@ -71,7 +90,9 @@ class Tests(unittest.TestCase):
         sql("CREATE DATABASE restored OWNER shop TEMPLATE template0", "-h", "/tmp")
         as_({"database": "restored"}, "SET ROLE shop; CREATE TABLE public.earlier ()")
         ask({"swap-restored": {"restored": "restored", "name": "shop", "keep_as": "kept", "owner": "shop"}})
-        self.addCleanup(ask, {"swap-restored": {"restored": "kept", "name": "shop", "keep_as": "restored", "owner": "shop"}})
+        self.addCleanup(
+            ask, {"swap-restored": {"restored": "kept", "name": "shop", "keep_as": "restored", "owner": "shop"}}
+        )
         as_(anna, "TABLE earlier")
 
         ask({"close-tunnel": {"database": "shop", "roles": {"named": "anna-login"}}})
@@ -88,7 +109,9 @@ class Tests(unittest.TestCase):
 
     def test_only_named_tables_are_audited_for_applications(self):
         as_(APP, "CREATE TABLE cards (id int); CREATE TABLE pages (id int)")
-        wait_until("a read is recorded", lambda: as_(APP, "TABLE cards; TABLE pages") and logged("AUDIT: OBJECT.*public.cards"))
+        wait_until(
+            "a read is recorded", lambda: as_(APP, "TABLE cards; TABLE pages") and logged("AUDIT: OBJECT.*public.cards")
+        )
         self.assertEqual(logged("READ.*public.pages"), [])
 
     def test_the_log_names_who_blocks_and_who_is_at_the_limit(self):
@@ -97,7 +120,10 @@ class Tests(unittest.TestCase):
         self.session("web", "TABLE busy")
         wait_until("the lock is named", lambda: logged("a lock holds up web, blocked by report .*LOCK busy"))
         self.session("report", "SELECT pg_sleep(600)")
-        wait_until("the limit is named", lambda: logged("shop_1234567 is at its limit of 3 connections, of which report has most"))
+        wait_until(
+            "the limit is named",
+            lambda: logged("shop_1234567 is at its limit of 3 connections, of which report has most"),
+        )
         self.assertEqual(len(logged("a lock holds up")), 1)
 
 

@@ -1,6 +1,5 @@
 """Lets the real Alertmanager log in to an SMTP server, with the platform's settings and an awkward password."""
 import base64
-import json
 import os
 import socket
 import ssl

@@ -59,7 +59,11 @@ shell(
 threading.Thread(target=http.server.HTTPServer(("127.0.0.1", 8080), Receivers).serve_forever, daemon=True).start()
 mail = socket.create_server(("127.0.0.1", 465))
 
-(files,) = [it for it in json.loads(pathlib.Path("/srv/files.json").read_text()).values() if "/etc/prometheus/incidents.json" in it]
+(files,) = [
+    it
+    for it in json.loads(pathlib.Path("/srv/files.json").read_text()).values()
+    if "/etc/prometheus/incidents.json" in it
+]
 settings = files["/etc/prometheus/alertmanager.yml"].replace("@{secret:alerts-pagerduty}", "secret")
 pathlib.Path("/tmp/settings.yml").write_text(settings)
 pathlib.Path("/tmp/web.yml").write_text("tls_server_config: {cert_file: /tmp/cert, key_file: /tmp/key}")
@@ -71,7 +75,7 @@ arguments = "--config.file=/tmp/settings.yml --web.config.file=/tmp/web.yml --st
 subprocess.Popen(["prometheus-alertmanager", *arguments.split()], env={**os.environ, "SSL_CERT_FILE": "/tmp/cert"})
 subprocess.Popen(["ennead", "node", "incidents"])
 
-muted = [("AppUnusable", {"app": "shop"}), ("ServiceDown", {"instance": "a", "name": 'it\'s "é\\'})]
+muted = [("AppUnusable", {"app": "shop"}), ("ServiceDown", {"instance": "a", "name": "it's \"é\\"})]
 burst = [alert(f"Burst{number}", severity="warning") for number in range(20)]
 post("alerts", [{"labels": {"alertname": "Heartbeat"}}, *burst, *(alert(name, **labels) for name, labels in muted)])
 wait_until("both alerts page", lambda: len(incidents) == 2)
@@ -89,6 +93,11 @@ for answer, command in [(b"220 mail\r\n", b"EHLO"), (b"250 mail\r\n", b"MAIL FRO
 # Source: `MuteStage` in notify/notify.go. One alert is inhibited, the other silenced.
 post("alerts", [alert("AppDown", app="shop")])
 matchers = [{"name": "instance", "value": "a", "isRegex": False}]
-post("silences", {"matchers": matchers, "startsAt": in_seconds(0), "endsAt": in_seconds(3600), "createdBy": "a", "comment": ""})
+post(
+    "silences",
+    {"matchers": matchers, "startsAt": in_seconds(0), "endsAt": in_seconds(3600), "createdBy": "a", "comment": ""},
+)
 post("alerts", [alert(name, lasts=1, **labels) for name, labels in muted])
-wait_until("only the alert that fires has an incident", lambda: [it.split()[-1] for it in incidents.values()] == ["AppDown"])
+wait_until(
+    "only the alert that fires has an incident", lambda: [it.split()[-1] for it in incidents.values()] == ["AppDown"]
+)
