@@ -223,18 +223,20 @@ pub fn procfile(
 mod tests {
     use super::*;
 
-    #[test]
-    fn a_release_without_a_process_is_refused() {
-        let (name, dir) = ("shop", Utf8Path::new("."));
-        let project = Project {
-            name,
-            dir,
+    fn shop() -> Project<'static> {
+        Project {
+            name: "shop",
+            dir: Utf8Path::new("."),
             read: &|_| Ok(None),
             contains: &|_| true,
             spec: "",
             apps: toml::Table::new(),
-        };
+        }
+    }
 
+    #[test]
+    fn a_release_without_a_process_is_refused() {
+        let project = shop();
         let refusal = procfile("release: ./migrate\n", None, &project).unwrap_err();
         assert!(refusal.contains("`migrate`"), "{refusal}");
 
@@ -244,16 +246,7 @@ mod tests {
 
     #[test]
     fn web_gets_the_release_wherever_its_line_is() {
-        let (name, dir) = ("shop", Utf8Path::new("."));
-        let project = Project {
-            name,
-            dir,
-            read: &|_| Ok(None),
-            contains: &|_| true,
-            spec: "",
-            apps: toml::Table::new(),
-        };
-
+        let project = shop();
         let text = "worker: ./work\nrelease: ./migrate\nweb: ./serve\n";
         let Imported { tables, notes, .. } = procfile(text, None, &project).unwrap();
         let (worker, web) = tables.split_once("[apps.shop-web]").unwrap();

@@ -513,22 +513,18 @@ pub fn logs_command(app: &AppName, lines: u32, follow: bool) -> Vec<String> {
 
 /// Returns a control plane node whose API answers.
 pub async fn server(session: &Session) -> Result<&Node, CommandError> {
-    let ready = kubectl().args(["get", "--raw=/readyz", "--request-timeout=20s"]);
-    let ask = |node: &Node| {
-        let (name, ready) = (node.name.clone(), ready.clone());
-        async move { session.run_on(&name, ready).await.map_err(|it| without_checks(&name, it)) }
-    };
+    let ask = |node| require_ready(session, node);
     Ok(Box::pin(first_to_answer(session, Duration::from_secs(2), ask)).await?.0)
 }
 
-/// An API server that is not ready lists dozens of checks. Keeps the names of those that failed.
-fn without_checks(node: &NodeName, error: CommandError) -> CommandError {
-    let failed = error.message.split("[-]").skip(1).filter_map(|check| check.split(' ').next());
-    match failed.collect::<Vec<_>>().as_slice() {
-        [] if !error.message.contains("[+]") => error,
-        [check] => CommandError::failed(format!("{node} is not ready ({check})")),
-        _ => CommandError::failed(format!("{node} is not ready")),
+/// An API server that is not ready lists dozens of checks, which `ennead status` tells better.
+async fn require_ready(session: &Session, node: &Node) -> Result<(), CommandError> {
+    let ready = kubectl().args(["get", "--raw=/readyz", "--request-timeout=20s"]);
+    let output = session.pool().run(&node.name, &ready).await.or_exit(Exit::ApplyFailed)?;
+    if output.success() {
+        return Ok(());
     }
+    Err(CommandError::failed(format!("the API server of {} is not ready", node.name)))
 }
 
 /// Asks the nodes of the control plane in their order, and returns the first answer. Each has a

@@ -228,7 +228,10 @@ async fn logged(session: &Session, since: Timestamp, until: Timestamp) -> Timeli
                         .push(format!("only the newest {LINES_MAX} of one kind are listed"));
                 }
                 // Deploys keep their own notes in the database's comment.
-                for line in lines.iter().filter(|it| !it.text.contains("COMMENT ON DATABASE")) {
+                let is_note = |line: &&Line| {
+                    kind == Kind::Migration && line.text.contains("COMMENT ON DATABASE")
+                };
+                for line in lines.iter().filter(|line| !is_note(line)) {
                     timeline.add(line.time, kind, &describe(kind, line));
                 }
             }

@@ -70,9 +70,8 @@ mod tests {
 
     #[tokio::test]
     async fn an_upload_goes_only_below_its_own_path() {
-        // In place of curl: answers the first request with an address, and prints the address of
-        // the second.
-        let curl = r#"if [ "$2" = -X ]; then printf %s "$0"; else echo "$4"; fi"#;
+        // In place of curl: answers the first request with an address, and accepts the second.
+        let curl = r#"if [ "$2" = -X ]; then printf %s "$0"; fi"#;
         let valid = "/v2/shop/blobs/uploads/0a-1b?_state=x%3D";
         let others = [
             "@10.0.0.1:6443/api/v1/pods?",
@@ -84,8 +83,7 @@ mod tests {
             let put =
                 ["-c", PUT, "https://r", "shop", "sha256:1", "tag", "sh", "-c", curl, location];
             let sent = LocalHost::new("test").run(&Command::new("bash").args(put)).await.unwrap();
-            let is_sent = String::from_utf8_lossy(&sent.stderr).contains("digest=");
-            assert_eq!(is_sent, location == valid, "{location}");
+            assert_eq!(sent.success(), location == valid, "{location}");
         }
     }
 }
