@@ -19,7 +19,7 @@ def wait_for(query):
 
 def migrate(version, text, lost_bytes=0, original=None):
     """Returns how it has ended, and the error."""
-    order = json.dumps(dict(file=f"{version}_a_b.sql", original=original or text, adapted=text))
+    order = json.dumps(dict(file=f"{version}_a_b.sql", original=original or text, adapted=text, schemas=["public", "served"]))
     login = ["-U", "as-supabase", "-d", "supabase"]
     done = run("ennead", "node", "migrate-project", "--", *login, stdin=order[:len(order) - lost_bytes], check=False)
     if done.returncode:
@@ -97,6 +97,13 @@ class Migrations(unittest.TestCase):
             self.assertIn(error, why)
             self.assertEqual((end, recorded(2), sql("SELECT to_regclass('two')")), (2 if lost_bytes else "RolledBack", "", ""))
         self.assertFalse(os.path.exists("/tmp/ran"))
+
+    def test_one_may_not_drop_a_schema_of_the_api(self):
+        self.assertEqual(migrate(21, "CREATE SCHEMA served; CREATE SCHEMA unserved"), ("Ok", None))
+        end, why = migrate(22, "DROP SCHEMA served")
+        self.assertIn("without the schema served", why)
+        self.assertEqual((end, sql("SELECT to_regnamespace('served')")), ("RolledBack", "served"))
+        self.assertEqual(migrate(23, "DROP SCHEMA unserved"), ("Ok", None))
 
     def test_an_index_is_built_concurrently_but_nothing_runs_twice(self):
         self.assertEqual(migrate(3, "CREATE TABLE three (n int); CREATE INDEX CONCURRENTLY ON three (n);"), ("Ok", None))

@@ -186,6 +186,9 @@ impl Reader<'_> {
             Kind::Schemas => self.list(path, value, |schema| {
                 !schema.contains(',') && !HIDDEN_SCHEMAS.contains(&schema.trim())
             }),
+            Kind::SearchPath => self.list(path, value, |schema| {
+                !["graphql", "graphql_public"].contains(&schema.trim())
+            }),
             Kind::Template => self.template(name, value.as_str()?),
             Kind::Provider => {
                 let callback = format!("https://{}/auth/v1/callback", self.host);

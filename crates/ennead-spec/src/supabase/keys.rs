@@ -2,7 +2,8 @@
 //! in Supabase's CLI.
 
 use self::Kind::{
-    Bytes, Characters, Negated, Plain, Provider, Schemas, Secret, Template, Urls, WithSmtp,
+    Bytes, Characters, Negated, Plain, Provider, Schemas, SearchPath, Secret, Template, Urls,
+    WithSmtp,
 };
 
 /// How the value of a key becomes that of its variable.
@@ -22,6 +23,8 @@ pub(super) enum Kind {
     Urls,
     /// Without the schemas that the API must not serve.
     Schemas,
+    /// Without the schemas of GraphQL, which do not exist here. One missing schema stops the API.
+    SearchPath,
     /// From the path of a mail template to the URL that serves it.
     Template,
     /// As it is, but only if the project has an SMTP server.
@@ -40,7 +43,7 @@ const SWITCHES: &[&str] = &[
 #[rustfmt::skip]
 const KEYS: &[(&str, &str, Kind)] = &[
     ("api.schemas", "PGRST_DB_SCHEMAS", Schemas),
-    ("api.extra_search_path", "PGRST_DB_EXTRA_SEARCH_PATH", Plain),
+    ("api.extra_search_path", "PGRST_DB_EXTRA_SEARCH_PATH", SearchPath),
     ("api.max_rows", "PGRST_DB_MAX_ROWS", Plain),
 
     ("storage.file_size_limit", "FILE_SIZE_LIMIT", Bytes),

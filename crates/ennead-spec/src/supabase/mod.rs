@@ -78,6 +78,7 @@ pub(crate) fn implied(text: &str, project: &Project) -> (String, Vec<Finding>, A
 
     let schemas = format!("apps.{REST}.environment.PGRST_DB_SCHEMAS");
     if let Some(schemas) = lookup(&spec, &schemas).or(lookup(&added, &schemas)).cloned() {
+        set(&mut added, "supabase-studio", &["environment", "PGRST_DB_SCHEMAS"], schemas.clone());
         set(&mut added, REALTIME, &["environment", "SCHEMAS"], schemas);
     }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use ennead_database::{Connection, Error, Password};
+use ennead_database::{Connection, Error, Password, Sql, sql};
 use ennead_host::redaction::Redaction;
 use ennead_host::with_causes;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -19,6 +19,10 @@ const SILENCE_MAX: Duration = Duration::from_mins(10);
 const OBJECTS: &str = "SELECT bucket_id || '/' || name AS path, metadata ->> 'size' AS size,
     metadata ->> 'mimetype' AS content_type, metadata ->> 'cacheControl' AS cache_control,
     extract(epoch FROM updated_at)::float8 AS updated FROM storage.objects";
+/// Holds for the row of a file's current version. A bucket with versions also has rows for earlier
+/// ones, and for deletions. Older servers lack these columns.
+const IS_CURRENT: &str = "to_jsonb(objects) ->> 'archived_at' IS NULL
+    AND to_jsonb(objects) -> 'is_delete_marker' IS DISTINCT FROM 'true'";
 
 #[derive(Debug, Deserialize)]
 struct Object {
@@ -95,14 +99,43 @@ pub(super) async fn has_storage(session: &Connection) -> Result<bool, Error> {
     session.value("SELECT to_regclass('storage.objects') IS NOT NULL", &[]).await
 }
 
+/// Remembers the versions of the uploaded files, which are part of their addresses in the bucket.
+pub(super) async fn note_uploads(here: &Connection) -> Result<(), Error> {
+    let create = sql!(
+        "CREATE TEMPORARY TABLE uploaded AS SELECT bucket_id, name, version FROM storage.objects WHERE {}",
+        Sql::from(IS_CURRENT)
+    );
+    here.run(create).await
+}
+
+/// Gives the source's rows the versions of [`note_uploads`], and removes those without a file.
+pub(super) async fn point_at_uploads(
+    here: &Connection,
+    say: &impl Fn(String),
+) -> Result<(), Error> {
+    let earlier = sql!("FROM storage.objects WHERE NOT ({})", Sql::from(IS_CURRENT));
+    let count: u64 = here.value(sql!("SELECT count(*) {}", earlier), &[]).await?;
+    if count > 0 {
+        say(format!("left out: {count} earlier versions of files, and marks of deleted ones"));
+        here.run(sql!("DELETE {}", earlier)).await?;
+    }
+
+    let keep = "UPDATE storage.objects own SET version = uploaded.version FROM pg_temp.uploaded
+        WHERE (own.bucket_id, own.name) = (uploaded.bucket_id, uploaded.name)";
+    here.run(keep).await
+}
+
+async fn current(session: &Connection) -> Result<Vec<Object>, Error> {
+    session.rows(sql!("{} WHERE {}", Sql::from(OBJECTS), Sql::from(IS_CURRENT)), &[]).await
+}
+
 /// Copies the files that the target lacks, or has in an older version. Returns their number.
 pub(super) async fn copy(
     (there, source): (&Connection, &Storage),
     (here, target): (&Connection, &Storage),
     say: &impl Fn(String),
 ) -> Result<usize, Error> {
-    let mut wanted: Vec<Object> =
-        if has_storage(there).await? { there.rows(OBJECTS, &[]).await? } else { Vec::new() };
+    let mut wanted = if has_storage(there).await? { current(there).await? } else { Vec::new() };
     if wanted.is_empty() {
         return Ok(0);
     }
@@ -122,7 +155,7 @@ pub(super) async fn copy(
         .await?;
     }
 
-    let existing: Vec<Object> = here.rows(OBJECTS, &[]).await?;
+    let existing = current(here).await?;
     let existing: BTreeMap<&str, &Object> =
         existing.iter().map(|file| (file.path.as_str(), file)).collect();
     wanted.retain(|file| {

@@ -80,11 +80,9 @@ pub async fn import(
 
     here.run("BEGIN; SET LOCAL session_replication_role = replica").await?;
 
-    // A file's version is part of its address in the bucket, so the version from the upload must be
-    // kept.
     let has_files = files::has_storage(&here).await?;
     if has_files {
-        here.run("CREATE TEMPORARY TABLE uploaded AS SELECT bucket_id, name, version FROM storage.objects").await?;
+        files::note_uploads(&here).await?;
     }
 
     let mut rows = 0;
@@ -94,9 +92,7 @@ pub async fn import(
     }
 
     if has_files {
-        let keep = "UPDATE storage.objects own SET version = uploaded.version FROM pg_temp.uploaded
-            WHERE (own.bucket_id, own.name) = (uploaded.bucket_id, uploaded.name)";
-        here.run(keep).await?;
+        files::point_at_uploads(&here, say).await?;
     }
 
     for view in ours.iter().filter(|it| it.kind == Kind::MaterializedView) {

@@ -27,10 +27,18 @@ SELECT pg_current_xact_id() \g transaction
 SELECT pg_advisory_lock(hashtext('supabase_migrations')) \g /dev/null
 INSERT INTO supabase_migrations.schema_migrations
 SELECT * FROM supabase_migrations.schema_migrations WHERE version = :'ennead_version';
+SELECT coalesce(array_agg(nspname), '{}') AS ennead_served FROM pg_namespace
+WHERE nspname = ANY (string_to_array(:'ennead_schemas', ',')) \gset
 \set QUIET off
 \set ennead_text `cat original`
 \restrict";
 const AFTER: &str = "RESET ROLE; RESET ALL;
+SET ennead.served = :'ennead_served';
+DO $$ DECLARE lost name; BEGIN
+    FOR lost IN SELECT unnest(current_setting('ennead.served')::name[]) EXCEPT SELECT nspname FROM pg_namespace LOOP
+        RAISE 'without the schema %, the whole API would stop: first deploy a project whose [api] does not list it', lost;
+    END LOOP;
+END $$;
 INSERT INTO supabase_migrations.schema_migrations (version, name, statements)
 VALUES (:'ennead_version', :'ennead_name', ARRAY[:'ennead_text']);
 COMMIT;";
@@ -57,6 +65,8 @@ pub struct Order {
     /// Whether queries may queue up behind it.
     #[serde(default)]
     pub(super) may_block: bool,
+    /// The schemas that the API needs. The migration may remove none of them.
+    pub(super) schemas: Vec<String>,
 }
 
 impl From<HostError> for Failure {
@@ -117,6 +127,7 @@ impl Client {
             .args(["--chdir", directory.as_str(), "psql", "--no-psqlrc", "--quiet", "--no-align"])
             .args(["--tuples-only", "--set=ON_ERROR_STOP=1", "--set=VERBOSITY=verbose"])
             .args([format!("--set=ennead_version={version}"), format!("--set=ennead_name={name}")])
+            .arg(format!("--set=ennead_schemas={}", order.schemas.join(",")))
             .arg(format!("--set=ennead_session={directory}"));
         Ok(Self { directory, psql: psql.args(login) })
     }

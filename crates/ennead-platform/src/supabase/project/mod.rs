@@ -10,7 +10,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_components::postgres::{self, SOCKET_DIRECTORY, log_in};
-use ennead_components::supabase::{DATABASE, STORAGE};
+use ennead_components::supabase::{DATABASE, REST, STORAGE};
 use ennead_database::{Connection, Identifier};
 use ennead_host::Agent;
 use ennead_model::{App, NodeName, Severity};
@@ -105,6 +105,7 @@ impl Project {
         migrated.and(owner.set_for_roles(settings).await)?;
 
         grants::report_grants(session).await;
+        owner.report_missing_schemas().await?;
         owner.create_buckets().await
     }
 
@@ -243,7 +244,8 @@ impl Owner<'_> {
         say_with_time(&applying);
 
         let (file, original) = (migration.file.clone(), migration.text.clone());
-        let order = migrate::Order { file, original, adapted: migration.adapted(), may_block };
+        let (adapted, schemas) = (migration.adapted(), self.api_schemas());
+        let order = migrate::Order { file, original, adapted, may_block, schemas };
         let script = Agent::MigrateProject.command().args([
             "--",
             "--host",
@@ -258,6 +260,31 @@ impl Owner<'_> {
         let output =
             ran.or_exit(Exit::ApplyFailed).map_err(|it| it.hint(failure::PARTLY_APPLIED))?;
         failure::read(&output).map_err(|it| failure::explain(migration, &it))
+    }
+
+    /// Returns the schemas that PostgREST serves or searches.
+    fn api_schemas(&self) -> Vec<String> {
+        let Some(rest) = self.session.spec().fleet.apps.get(REST) else { return Vec::new() };
+        let lists = ["PGRST_DB_SCHEMAS", "PGRST_DB_EXTRA_SEARCH_PATH"].into_iter();
+        let names =
+            lists.filter_map(|list| rest.environment.get(list)).flat_map(|it| it.split(','));
+        names.map(str::trim).filter(|name| !name.is_empty()).map(str::to_owned).collect()
+    }
+
+    /// Only warns, because an application's own migration may still create them in this deploy.
+    async fn report_missing_schemas(&self) -> Result<(), CommandError> {
+        let query = "SELECT pg_catalog.unnest(pg_catalog.string_to_array($1, ','))
+            EXCEPT SELECT nspname FROM pg_catalog.pg_namespace";
+        let schemas = self.api_schemas().join(",");
+        let missing: Vec<String> =
+            self.ask(async |connection| connection.column(query, &[&schemas]).await).await?;
+        for schema in missing {
+            ui::say(format!(
+                "warning: the API answers no request while the schema {schema} is missing: create \
+                 it in a migration, or remove it from [api] in config.toml"
+            ));
+        }
+        Ok(())
     }
 
     /// Creates the buckets of `config.toml`, or gives them its settings.
