@@ -16,7 +16,7 @@ const CONNECT_MAX: Duration = Duration::from_secs(10);
 const ANSWER_MAX: Duration = Duration::from_secs(90);
 const ANSWER_BYTES_MAX: usize = 4 << 20;
 /// The reasons of errors are left out, because they quote the lines.
-const BULK: &str = "_bulk?filter_path=items.*.status,items.*.error.type";
+const BULK: &str = "_bulk?filter_path=items.*.status,items.*.error.type,items.*.failure_store";
 
 pub(super) struct Destination<'a> {
     settings: &'a Settings,
@@ -34,6 +34,16 @@ struct Outcome {
     status: u16,
     #[serde(default)]
     error: Value,
+    failure_store: Option<FailureStore>,
+}
+
+/// Elasticsearch reports success for a line that it has only put aside, where no search finds it.
+#[derive(serde::Deserialize, PartialEq)]
+#[serde(rename_all = "snake_case")]
+enum FailureStore {
+    Used,
+    #[serde(other)]
+    Unused,
 }
 
 #[derive(serde::Deserialize)]
@@ -47,7 +57,25 @@ struct Answer {
 }
 
 impl Outcome {
+    fn is_put_aside(&self) -> bool {
+        self.failure_store == Some(FailureStore::Used)
+    }
+
+    /// With 409, the destination has this ID already.
+    fn has_arrived(&self) -> bool {
+        matches!(self.status, 200 | 201 | 409) && !self.is_put_aside()
+    }
+
+    /// Returns whether the line itself may be the cause. Mappings refuse with 400. Pipelines also
+    /// do with 500, or with 403 if they send the line to another index.
+    fn blames_the_line(&self) -> bool {
+        matches!(self.status, 400 | 403 | 500) || self.is_put_aside()
+    }
+
     fn describe(&self) -> String {
+        if self.is_put_aside() {
+            return "a place in the failure store".to_owned();
+        }
         let kind = self.error["type"].as_str().unwrap_or("no reason");
         format!("{} ({:.60})", self.status, kind.replace(char::is_control, "?"))
     }
@@ -146,14 +174,11 @@ impl<'a> Destination<'a> {
             rest = later;
 
             let first = &own[0].create;
-            // With 409, it has this ID already.
-            match own.iter().position(|it| matches!(it.create.status, 200 | 201 | 409)) {
+            match own.iter().position(|it| it.create.has_arrived()) {
                 Some(0) => {}
                 Some(_) => self.refusal = Some(first.describe()),
                 None => {
-                    // Mappings refuse with 400. Pipelines also do with 500, or with 403 if they
-                    // send the line to another index.
-                    let is_suspect = matches!(first.status, 400 | 403 | 500);
+                    let is_suspect = first.blames_the_line();
                     if line.is_suspect || !is_suspect {
                         result = Err(format!("lines are refused with {}", first.describe()));
                     }

@@ -25,6 +25,8 @@ struct Store {
     forbids: usize,
     /// Whether a proxy replaces the answer by its own page.
     garbles: bool,
+    /// Whether a line that a mapping refuses is put aside, and reported as created.
+    has_failure_store: bool,
 }
 
 type Shared = Arc<Mutex<Store>>;
@@ -61,7 +63,12 @@ impl Store {
         let mut items = Vec::new();
         for pair in rows.chunks(2) {
             let status = self.create(pair[0]["create"]["_id"].as_str().unwrap(), &pair[1]);
-            items.push(json!({ "create": { "status": status } }));
+            let outcome = if status == 400 && self.has_failure_store {
+                json!({ "status": 201, "failure_store": "used" })
+            } else {
+                json!({ "status": status })
+            };
+            items.push(json!({ "create": outcome }));
         }
         let answer = if self.garbles { json!({ "items": [] }) } else { json!({ "items": items }) };
         (StatusCode::OK, answer.to_string())
@@ -143,15 +150,21 @@ async fn a_line_waits_until_it_has_arrived_and_arrives_once() {
 
 #[tokio::test]
 async fn a_line_that_is_refused_for_good_leaves_a_trace_and_blocks_nothing() {
-    let (settings, store) = start().await;
-    let mut destination = Destination::new(&settings, "key").unwrap();
-    destination.deliver(&mut lines(&["odd", "poison", "fine"])).await.unwrap();
+    for has_failure_store in [false, true] {
+        let (settings, store) = start().await;
+        store.lock().unwrap().has_failure_store = has_failure_store;
+        let mut destination = Destination::new(&settings, "key").unwrap();
+        destination.deliver(&mut lines(&["odd", "poison", "fine"])).await.unwrap();
 
-    let stored = stored(&store);
-    assert!(stored[0].starts_with("Refused with") && stored[0].ends_with(": odd"), "{stored:?}");
-    assert!(stored[1].ends_with("--cursor 'i=1'"), "{stored:?}");
-    assert_eq!(stored[2..], ["fine"]);
-    assert!(destination.refusal.is_some());
+        let stored = stored(&store);
+        assert!(
+            stored[0].starts_with("Refused with") && stored[0].ends_with(": odd"),
+            "{stored:?}"
+        );
+        assert!(stored[1].ends_with("--cursor 'i=1'"), "{stored:?}");
+        assert_eq!(stored[2..], ["fine"]);
+        assert!(destination.refusal.is_some());
+    }
 }
 
 #[tokio::test]

@@ -1,8 +1,8 @@
-//! Logs reach a real OpenSearch, which runs on this machine.
+//! Logs reach a real OpenSearch and a real Elasticsearch, which run on this machine.
 
 use std::process::{Child, Command, Stdio};
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::{CONTROL, WORKER};
 use crate::checks::Checks;
@@ -11,11 +11,13 @@ use ennead_tests::command_output;
 
 const LINES: u64 = 100_000;
 const TABLE: &str = "\n[components.elasticsearch]\n";
-/// The port without TLS and without a login.
+/// The port without TLS.
 const STORE: &str = "http://127.0.0.1:19201";
+const USER: &str = "nodes";
+const PASSWORD: &str = "a #word";
 const STREAM: &str = "logs-ennead-crm";
 
-/// A program of the script `opensearch`. It is killed when this is dropped.
+/// A program of the script `log-stores`. It is killed when this is dropped.
 struct Started(Child);
 
 impl Drop for Started {
@@ -29,10 +31,12 @@ impl Drop for Started {
 pub(super) fn add(checks: &mut Checks) {
     let sent =
         checks.run("100,000 lines reach OpenSearch once, after an outage and a power cut", send);
+    checks.run("Elasticsearch takes lines with an API key, and hides none", send_with_a_key);
     checks.after(&sent, "without its URL, the sender of logs is removed", remove);
 }
 
 fn send(lab: &TestLab) {
+    let script = |arguments: &[&str]| script("opensearch", arguments);
     let installed = script(&["install"]).status().unwrap();
     assert!(installed.success(), "NOT RUN: cannot install OpenSearch and Java 25");
 
@@ -41,11 +45,11 @@ fn send(lab: &TestLab) {
     let path = directory.path().to_str().unwrap();
     let start = |part: &str| Started(script(&[part, path]).spawn().unwrap());
     let address = own_address(lab);
-    assert!(script(&["prepare", path, &address, "nodes", "a #word"]).status().unwrap().success());
+    assert!(script(&["prepare", path, &address, USER, PASSWORD]).status().unwrap().success());
 
     // Nodes cannot reach it until its front runs.
     let mut store = start("store");
-    turn_on(lab, &address, &std::fs::read_to_string(format!("{path}/ca.pem")).unwrap());
+    turn_on(lab, path, &format!("user = \"{USER}\""), "a%20%23word");
     let service = write_lines(lab);
     expect_the_alert(lab);
     wait_until_it_answers(&mut store);
@@ -73,9 +77,46 @@ fn send(lab: &TestLab) {
     refuse_a_line(lab);
 }
 
-fn script(arguments: &[&str]) -> Command {
-    let mut command = Command::new(in_repository("crates/tests/scenarios/monitoring/opensearch"));
-    command.args(arguments).stdin(Stdio::null()).stdout(std::io::stderr());
+fn send_with_a_key(lab: &TestLab) {
+    let script = |arguments: &[&str]| script("elasticsearch", arguments);
+    assert!(script(&["install"]).status().unwrap().success(), "NOT RUN: no Elasticsearch");
+    let directory = tempfile::tempdir_in("/var/tmp").unwrap();
+    let path = directory.path().to_str().unwrap();
+    let prepare = ["prepare", path, &own_address(lab), USER, PASSWORD];
+    assert!(script(&prepare).status().unwrap().success());
+    let mut store = Started(script(&["store", path]).spawn().unwrap());
+    let _front = Started(script(&["front", path]).spawn().unwrap());
+    wait_until_it_answers(&mut store);
+
+    // As from version 9.2 on, a line that the mapping refuses is put aside.
+    let name = json!({ "orchestrator.resource.name": { "type": "long" } });
+    let options = json!({ "failure_store": { "enabled": true } });
+    let template = json!({
+        "index_patterns": ["logs-*-*"], "data_stream": {}, "priority": 100,
+        "template": { "data_stream_options": options, "mappings": { "properties": name } },
+    });
+    assert_eq!(put("_index_template/logs", &template)["acknowledged"], true);
+
+    // The privileges of the guide.
+    let indices = json!([{ "names": [STREAM], "privileges": ["create_doc", "auto_configure"] }]);
+    let key = json!({ "name": "nodes", "role_descriptors": { "nodes": { "indices": indices } } });
+    turn_on(lab, path, "", put("_security/api_key", &key)["encoded"].as_str().unwrap());
+
+    lab.on_ok(CONTROL, r"logger ordinary; printf 'MESSAGE=unfit\nPOD=text\n' | logger --journald");
+    wait_until("a line arrives", || count("message:ordinary") == 1);
+    wait_until("the refused text arrives", || count("message:unfit AND message:refused") == 1);
+    wait_until("`status` warns", || lab.run("status").out.contains("failure store"));
+}
+
+fn put(path: &str, body: &Value) -> Value {
+    let answer = ask(path, &["-XPUT", "--json", &body.to_string()]);
+    assert!(answer["error"].is_null(), "{path}: {answer}");
+    answer
+}
+
+fn script(store: &str, arguments: &[&str]) -> Command {
+    let mut command = Command::new(in_repository("crates/tests/scenarios/monitoring/log-stores"));
+    command.arg(store).args(arguments).stdin(Stdio::null()).stdout(std::io::stderr());
     command
 }
 
@@ -89,10 +130,13 @@ fn spec_without_the_table(lab: &TestLab) -> String {
     lab.place.spec().split(TABLE).next().unwrap().to_owned()
 }
 
-fn turn_on(lab: &TestLab, address: &str, ca: &str) {
-    let keys = format!("url = \"https://{address}:19200\"\nuser = \"nodes\"\nca = '''\n{ca}'''\n");
+/// `directory` is that of the store, and `login` a line for the spec.
+fn turn_on(lab: &TestLab, directory: &str, login: &str, secret: &str) {
+    let ca = std::fs::read_to_string(format!("{directory}/ca.pem")).unwrap();
+    let keys =
+        format!("url = \"https://{}:19200\"\n{login}\nca = '''\n{ca}'''\n", own_address(lab));
     lab.place.put("ennead.toml", &format!("{}{TABLE}{keys}", spec_without_the_table(lab)));
-    lab.place.ennead_with_input(&["secret", "set", "elasticsearch"], "a%20%23word").succeeds();
+    lab.place.ennead_with_input(&["secret", "set", "elasticsearch"], secret).succeeds();
     lab.expect_up();
 }
 
@@ -123,16 +167,16 @@ fn expect_the_alert(lab: &TestLab) {
     wait_until("the alert fires", || lab.run("alerts").out.contains("LogExportBehind"));
 }
 
-/// Returns OpenSearch's answer; null if it is down.
+/// Returns the store's answer; null if it is down.
 fn ask(path: &str, options: &[&str]) -> Value {
-    let url = format!("{STORE}/{path}");
-    let usual = ["-s", "--noproxy", "*", "--max-time", "60", url.as_str()];
+    let (url, login) = (format!("{STORE}/{path}"), format!("{USER}:{PASSWORD}"));
+    let usual = ["-s", "--noproxy", "*", "--max-time", "60", "--user", &login, url.as_str()];
     serde_json::from_str(&command_output("curl", &[&usual, options].concat())).unwrap_or_default()
 }
 
 fn wait_until_it_answers(store: &mut Started) {
-    wait_until("OpenSearch answers", || {
-        assert!(store.0.try_wait().unwrap().is_none(), "OpenSearch has ended");
+    wait_until("the store answers", || {
+        assert!(store.0.try_wait().unwrap().is_none(), "the store has ended");
         ask("", &[])["version"].is_object()
     });
 }
