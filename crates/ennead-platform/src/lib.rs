@@ -5,6 +5,7 @@
 //! result; progress, warnings and questions go to standard error.
 
 pub mod alerts;
+pub mod app_dashboards;
 pub mod app_rules;
 pub mod artifacts;
 pub mod backups;

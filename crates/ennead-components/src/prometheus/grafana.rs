@@ -24,6 +24,9 @@ const KEY_PATH: &str = "/etc/apt/keyrings/grafana.asc";
 const FETCH_KEY_PATH: &str = "/etc/ennead/grafana/fetch-key";
 /// The key expires, so `apt` fetches it again before it reads the lists of packages.
 const RENEW_KEY_PATH: &str = "/etc/apt/apt.conf.d/60ennead-grafana";
+const PIN_PATH: &str = "/etc/apt/preferences.d/ennead-grafana";
+/// Minor versions have moved data sources out of the package. Patches arrive with node updates.
+const VERSION: &str = "13.2.*";
 const KEY_DEADLINE_S: u32 = 60;
 /// Timeout for Grafana to open its database. The first time, it creates hundreds of tables.
 const DATABASE_DEADLINE_S: u32 = 300;
@@ -125,15 +128,15 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
         file(PROVIDER_PATH, render(&Provider { dashboards: DASHBOARDS })),
     ]);
 
-    let dashboards = dashboards(context).into_iter();
-    let dashboard = |(name, text)| file(&format!("{DASHBOARDS}/{name}.json"), text);
-    declaration.files.extend(dashboards.map(dashboard));
+    declaration.files.extend(dashboard_files(context));
 
     declaration
         .secrets
         .push(SecretRequest::generated(ADMIN_SECRET, "password of `admin` in Grafana"));
 
     let answers = https_ok(format!("https://{}:{PORT}/api/health", node.address));
+    let others = declaration.health.take();
+    let health = Condition::All { of: others.into_iter().chain([answers]).collect() };
     declaration.finish.extend([
         fetch_key(),
         // Not in `packages`: Debian does not package it, and this same order adds its package
@@ -141,13 +144,27 @@ pub(super) fn add(declaration: &mut Declaration, context: &Context<'_>, node: &N
         NodeAction::Packages { names: vec!["grafana".to_owned()] },
         unit(UNIT, OnChange::Restart, &watches),
         // Two programs must not create or migrate the tables at once.
-        NodeAction::WaitUntil { condition: answers.clone(), deadline_s: DATABASE_DEADLINE_S },
+        NodeAction::WaitUntil { condition: health.clone(), deadline_s: DATABASE_DEADLINE_S },
         set_password(),
+        test_data_source(node),
     ]);
     declaration.memory_mib += MEMORY_MIB;
+    declaration.health = Some(health);
+}
 
-    let others = declaration.health.take();
-    declaration.health = Some(Condition::All { of: others.into_iter().chain([answers]).collect() });
+/// Has Grafana query Prometheus. The login also proves the new password: the command that sets it
+/// reports success even if it could not write.
+fn test_data_source(node: &Node) -> NodeAction {
+    let url = format!("https://{}:{PORT}/api/datasources/uid/prometheus/health", node.address);
+    let curl = ["curl", "--silent", "--show-error", "--fail-with-body", "--retry", "5"];
+    let request = ["--cacert", CA_PATH, "--config", "-", &url];
+    NodeAction::Command {
+        argv: curl.into_iter().chain(request).map(str::to_owned).collect(),
+        stdin: Some(format!("user = \"admin:{}\"\n", Ref::new(RefKind::Secret, ADMIN_SECRET))),
+        user: "root".to_owned(),
+        unless: None,
+        deadline_s: DATABASE_DEADLINE_S,
+    }
 }
 
 /// Gives `admin` the vault's password. This needs no old one, which somebody may have changed.
@@ -167,11 +184,27 @@ fn set_password() -> NodeAction {
     }
 }
 
+fn dashboard_files(context: &Context<'_>) -> Vec<NodeAction> {
+    let mut files = Vec::new();
+    for (component, text) in dashboards(context) {
+        files.push(file(&format!("{DASHBOARDS}/{component}.json"), text));
+    }
+    for (app, dashboard) in &context.options.prometheus.app_dashboards {
+        // With a plain `@`, a dashboard could refer to the vault's secrets.
+        let text = with_events(&dashboard.to_string()).replace('@', r"\u0040");
+        files.push(file(&format!("{DASHBOARDS}/app-{app}.json"), text));
+    }
+    files
+}
+
 /// Returns the files that let `apt` use the vendor's repository.
-fn source_files() -> [NodeAction; 3] {
+fn source_files() -> [NodeAction; 4] {
+    // Below 1000, `apt` does not go back from a newer version, whose database the older cannot read.
+    let pin = format!("Package: grafana\nPin: version {VERSION}\nPin-Priority: 990");
     let renew = format!("APT::Update::Pre-Invoke {{ \"{FETCH_KEY_PATH} || true\"; }};");
     [
         file(SOURCE_PATH, render(&Source { key: KEY_PATH })),
+        file(PIN_PATH, format!("# Written by ennead.\n{pin}\n")),
         script(FETCH_KEY_PATH, render(&FetchKey { key: KEY_PATH })),
         file(RENEW_KEY_PATH, format!("// Written by ennead.\n{renew}\n")),
     ]

@@ -45,6 +45,9 @@ pub struct Options {
     /// A group of Prometheus' rules for each application with an `alerts.yml` in its `source`.
     #[serde(skip)]
     pub app_rules: BTreeMap<AppName, serde_json::Value>,
+    /// With Grafana, the `dashboard.json` of each application that has one.
+    #[serde(skip)]
+    pub app_dashboards: BTreeMap<AppName, serde_json::Value>,
 }
 
 /// A store that accepts Prometheus' protocol for remote writes.
@@ -117,6 +120,7 @@ impl Default for Options {
             critical_only: Vec::new(),
             remote_write: None,
             app_rules: BTreeMap::new(),
+            app_dashboards: BTreeMap::new(),
         }
     }
 }

@@ -36,6 +36,9 @@ pub fn check_spec(path: &Utf8Path) -> Result<Checked, CommandError> {
     let mut parsed = parse_spec_with(&text, &server_types::catalogue(path)?, &project);
     if let Some(spec) = &mut parsed.spec {
         parsed.findings.extend(app_rules::load(spec, directory));
+        if spec.options.prometheus.grafana {
+            spec.options.prometheus.app_dashboards = crate::app_dashboards::read(spec, directory);
+        }
     }
 
     let findings = check(&parsed);

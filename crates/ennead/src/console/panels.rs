@@ -4,8 +4,8 @@ use camino::Utf8Path;
 use ennead_components::prometheus::{self, TimeRange};
 use ennead_console::board::{Board, Panel, Series};
 use ennead_console::view::Tone;
-use ennead_host::{clock, files};
-use ennead_model::AppSource;
+use ennead_host::clock;
+use ennead_platform::app_dashboards;
 use ennead_platform::metrics::{self, Answer, query_ranges};
 use ennead_platform::session::Session;
 use ennead_spec::Spec;
@@ -27,26 +27,9 @@ pub(super) fn dashboards(spec: &Spec, spec_path: &Utf8Path) -> Vec<Value> {
     let mut texts: Vec<_> = prometheus::dashboards(&context).into_iter().collect();
     texts.sort_by_key(|(name, _)| *name != prometheus::NAME.as_str());
 
-    let of_apps = spec.fleet.apps.values().filter_map(|app| {
-        let AppSource::Build(source) = &app.source else { return None };
-        let project = spec_path.parent()?;
-        let path = Utf8Path::new(&source.dir).join("dashboard.json");
-        // A link could lead to any of the operator's files, or to an endless one.
-        if files::first_link(project, &path).is_some() {
-            return None;
-        }
-        ennead_host::input::settings(&project.join(path)).ok()?
-    });
-
-    let mut all: Vec<Value> = Vec::new();
-    for text in texts.into_iter().map(|(_, text)| text).chain(of_apps) {
-        let dashboard: Value = serde_json::from_str(&text).unwrap_or_default();
-        let uid = &dashboard["uid"];
-        if uid.is_string() && all.iter().all(|other| other["uid"] != *uid) {
-            all.push(dashboard);
-        }
-    }
-    all
+    let built_in = texts.iter().filter_map(|(_, text)| serde_json::from_str(text).ok());
+    let of_apps = app_dashboards::read(spec, spec_path.parent().unwrap_or(".".into()));
+    built_in.chain(of_apps.into_values()).collect()
 }
 
 /// Adds a dashboard's panels to a page, with the data of the last `seconds`.

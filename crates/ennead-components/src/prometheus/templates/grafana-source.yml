@@ -7,7 +7,8 @@ datasources:
     access: proxy
     url: https://{{ address }}:{{ port }}
     isDefault: true
-    jsonData: { httpMethod: POST, timeInterval: 15s, tlsAuth: true }
+    jsonData: { httpMethod: POST, timeInterval: 15s, tlsAuth: true, tlsAuthWithCACert: true }
     secureJsonData:
+      tlsCACert: $__file{ {{- CA_PATH -}} }
       tlsClientCert: $__file{ {{- certificate.cert_path() -}} }
       tlsClientKey: $__file{ {{- certificate.key_path() -}} }
