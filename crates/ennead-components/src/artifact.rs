@@ -12,7 +12,7 @@ pub use ennead_model::order::ARTIFACTS as DIR;
 #[derive(Debug, Clone, Copy)]
 pub struct Artifact {
     /// Name, version, compiler and, if ennead changed the build, a revision: for example
-    /// `kube-1.36.8-go1.27.5-2`. Also the name of its directory, whose content never changes.
+    /// `kube-1.37.4-go1.27.5-1`. Also the name of its directory, whose content never changes.
     pub id: &'static str,
     /// What the build or download needs, and how long it takes or how large it is. The operator
     /// sees this before it starts.
@@ -23,7 +23,7 @@ pub struct Artifact {
 
 /// The Kubernetes binaries.
 pub const KUBE: Artifact = Artifact {
-    id: "kube-1.36.8-go1.27.5-2",
+    id: "kube-1.37.4-go1.27.5-1",
     needs: "Go 1.21 or newer, once, about ten minutes",
     sources: &[
         ("make", include_str!("../../../third-party/kubernetes/make")),

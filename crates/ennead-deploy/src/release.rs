@@ -191,7 +191,7 @@ fn next_deployment(release: &Release<'_>, objects: &Objects, waves: Waves) -> Va
     set_fingerprint(&mut deployment.metadata, release, objects.deployments.first());
 
     // Not part of the fingerprint: room on the workers is no reason to replace replicas.
-    let strategy = deployment.spec.as_mut().and_then(|spec| spec.strategy.as_mut());
+    let strategy = deployment.spec.strategy.as_mut();
     if let Some(rolling) = strategy.and_then(|it| it.rolling_update.as_mut()) {
         rolling.max_surge = Some(IntOrString::String(waves.surge().to_owned()));
     }

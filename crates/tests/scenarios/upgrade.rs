@@ -19,6 +19,15 @@ use ennead_tests::{Answer, Exit, Place};
 const TABLES: &str = r#"cache = true
 volumes = { files = "/data" }
 
+[tiers.worker]
+server_type = "cx33"
+components = ["kubelet"]
+
+[nodes.core-5]
+site = "other"
+tier = "worker"
+address = "10.2.0.22"
+
 [disks.backups]
 node = "core-4"
 size_gb = 10
@@ -33,12 +42,12 @@ slots = { feed = { database = "app", plugin = "test_decoding" } }
 gateways = ["core-1"]
 "#;
 
-const NODES: [&str; 4] = ["core-1", "core-2", "core-3", "core-4"];
+const NODES: [&str; 5] = ["core-1", "core-2", "core-3", "core-4", "core-5"];
 
-/// Prints what an upgrade must not change on a node: when it booted, and the IDs of its mounted
-/// volumes.
-const STEADY: &str = "systemctl show --property UserspaceTimestamp
-grep ' /mnt/ennead-volumes/' /proc/self/mountinfo | cut -d' ' -f1,5";
+const BOOTED: &str = "systemctl show --property UserspaceTimestamp";
+
+/// Prints the IDs of the mounted volumes. Only a new minor version of Kubernetes may move one.
+const MOUNTED: &str = "grep ' /mnt/ennead-volumes/' /proc/self/mountinfo | cut -d' ' -f1,5";
 
 /// Prints when PostgreSQL started. Only a new Patroni may restart it.
 const STARTED: &str = "head -n 3 /var/lib/postgresql/17/ennead/postmaster.pid";
@@ -83,7 +92,7 @@ pub(super) fn checks() -> Checks {
         );
     });
     checks.run("the new Kubernetes and the public HAProxy run", expect_new_services);
-    checks.run("no node has restarted, and no volume has moved", |lab| {
+    checks.run("no node has restarted", |lab| {
         assert_eq!(lab.place.get("steady-after"), lab.place.get("steady-before"));
     });
     checks.run("the cache, the volume and the slot have their data", expect_data);
@@ -157,7 +166,7 @@ fn fill(lab: &TestLab) {
     place.put("volume-time", backups.as_array().unwrap().last().unwrap()["time"].as_str().unwrap());
     old(lab, &in_replica(&["echo after the backup > /data/note"]));
 
-    place.put("steady-before", &on_all(STEADY, |arguments| old(lab, arguments)));
+    place.put("steady-before", &on_all(BOOTED, |arguments| old(lab, arguments)));
 }
 
 fn upgrade(lab: &TestLab) {
@@ -173,7 +182,7 @@ fn upgrade(lab: &TestLab) {
         expect_the_key(lab);
         print!("{}", place.run("deploy").succeeds().err);
     });
-    place.put("steady-after", &on_all(STEADY, |arguments| place.ennead(arguments)));
+    place.put("steady-after", &on_all(BOOTED, |arguments| place.ennead(arguments)));
 }
 
 /// Fails unless all daemons run, and no process has the binary with this path.
@@ -220,6 +229,7 @@ fn expect_new_services(lab: &TestLab) {
         let program = lab.on_ok(NODES[3], &script);
         assert!(program.contains(KUBE.id), "{unit} runs {program}");
     }
+    lab.on_ok(NODES[3], "test -s /var/lib/etcd/kubernetes/before-1.*.db");
 }
 
 fn use_the_old_key(lab: &TestLab) {
@@ -259,7 +269,7 @@ fn rebuild(lab: &TestLab) {
     std::fs::write(&path, binary).unwrap();
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
 
-    let script = format!("{STARTED}\n{STEADY}");
+    let script = format!("{STARTED}\n{BOOTED}\n{MOUNTED}");
     let steady = || on_all(&script, |arguments| lab.place.ennead(arguments));
     let (replaced, before) = (lab.on_ok(NODES[0], "readlink /usr/local/bin/ennead"), steady());
     while_writing(lab, || {

@@ -28,7 +28,7 @@ pub struct Cluster {
     pub name: &'static ComponentName,
     /// Where the member's data is. This is not the package's default path, where the package may
     /// already have started a member of its own.
-    pub(super) data_directory: &'static str,
+    pub(crate) data_directory: &'static str,
     /// Port for clients. Peers use the next one, metrics the one after that.
     pub(super) client_port: u16,
     /// The default of `election_timeout_ms`.

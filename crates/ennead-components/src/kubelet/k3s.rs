@@ -11,7 +11,7 @@ use crate::artifact::K3S;
 use crate::kubernetes::k3s::{CONFIG_PATH, JOIN_PORT, directories, join_secret, program};
 use crate::leaf::CA_PATH;
 use crate::render::render;
-use crate::{Declaration, SecretRequest};
+use crate::{Declaration, SecretRequest, kubernetes};
 
 /// The password with which a worker proves its name when it joins again. Otherwise, K3s would
 /// generate one, and reject a replacement server of the same name, because its password would
@@ -32,6 +32,24 @@ struct Unit {
     program: Utf8PathBuf,
 }
 
+#[derive(Template)]
+#[template(path = "kubelet/templates/kube-policies.service", escape = "none")]
+struct PoliciesUnit<'a> {
+    program: Utf8PathBuf,
+    node: &'a Node,
+}
+
+/// Runs our controller for network policies, because that of K3s starts after the pods.
+fn add_policies(node: &Node, declaration: &mut Declaration) {
+    let service = format!("{SYSTEM}/kube-policies.service");
+    let text = render(&PoliciesUnit { program: kubernetes::program(), node });
+    declaration.files.push(file(&service, text));
+
+    let watches =
+        [service.into(), path("kube-proxy.conf").into(), PROXY.cert_path(), CA_PATH.into()];
+    declaration.units.push(unit("kube-policies.service", OnChange::Restart, &watches));
+}
+
 /// Adds K3s to the declaration of a worker.
 pub(super) fn add(node: &Node, mut declaration: Declaration) -> Declaration {
     let join_path = path("join");
@@ -40,6 +58,7 @@ pub(super) fn add(node: &Node, mut declaration: Declaration) -> Declaration {
     let service = format!("{SYSTEM}/kubelet.service");
     let config = Config { node, join_port: JOIN_PORT, join: &join_path };
 
+    add_policies(node, &mut declaration);
     declaration.artifacts.push(K3S.id.to_owned());
     declaration.directories.extend(directories());
     declaration.directories.push(directory("/etc/rancher/node", "root", "root", 0o755));

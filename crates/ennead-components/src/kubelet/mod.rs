@@ -30,6 +30,7 @@ pub static COMPONENT: Component = Component {
     // Pods reach the database through the pooler.
     after: &[
         components::WIREGUARD,
+        components::MESH,
         components::DISKS,
         components::KUBERNETES,
         components::POOLER,

@@ -17,8 +17,8 @@ use crate::kubernetes::cluster_prefix;
 pub(super) const INTERFACE: &str = "pods0";
 /// The port of VXLAN. Source: RFC 7348.
 pub(super) const PORT: u16 = 4789;
-/// Largest packet in bytes: WireGuard's 1420 between sites, less the 50 of VXLAN.
-pub(super) const MTU: u16 = 1370;
+/// Largest packet in bytes: that of the narrowest tunnel, less the 50 of VXLAN.
+pub(super) const MTU: u16 = crate::wireguard::SITE_MTU - 50;
 
 /// Number of /24 prefixes for pods, below the services' addresses. A prime, so that nodes of
 /// different sites with the same last byte do not collide.

@@ -11,8 +11,8 @@ use super::name_servers;
 use super::network::{INTERFACE, MTU, PORT, commands, subnet};
 use super::{NAME, k3s};
 use crate::action::{
-    directory, file, https_ok_as, metrics, peers, script, slow_metrics, succeeds, sysctl, tcp, udp,
-    unit, unit_off,
+    directory, file, https_ok_as, metrics, peers, run_unless, script, slow_metrics, succeeds,
+    sysctl, tcp, udp, unit, unit_off,
 };
 use crate::artifact::KUBE;
 use crate::bypass::{self, Settings, Worker};
@@ -45,6 +45,8 @@ const DISK_GIB: u32 = 8;
 /// How many seconds a worker may take to become ready after its start. Measured on an idle
 /// machine: 2.
 const HEALTH_DEADLINE_S: u32 = 90;
+/// The oldest containerd with which our version of kubelet works.
+const CONTAINERD_MIN: &str = "1.7";
 
 pub(crate) const KUBELET: Purpose<'static> = Purpose {
     name: NAME.as_str(),
@@ -236,7 +238,7 @@ pub(super) fn declare(
         files: [network_files(context, node), program_files(context, node, pods_mib, reserve_mib)]
             .concat(),
         sysctls: vec![sysctl("net.ipv4.ip_forward", "1")],
-        prepare: vec![install_apparmor(), register_again(node)],
+        prepare: vec![require_containerd(), install_apparmor(), register_again(node)],
         priorities: priorities(),
         units,
         finish: vec![name_servers::catch_up()],
@@ -288,6 +290,18 @@ fn ports() -> Vec<Port> {
 fn endpoints() -> Vec<Endpoint> {
     let labels = vec![("__metrics_path__".to_owned(), "/metrics/resource".to_owned())];
     vec![slow_metrics(NAME, KUBELET_PORT), Endpoint { labels, ..metrics("replicas", KUBELET_PORT) }]
+}
+
+/// Stops the order before a kubelet starts that could not run any pod.
+fn require_containerd() -> NodeAction {
+    let is_recent = format!(
+        r#"dpkg --compare-versions "$(dpkg-query --show --showformat '${{Version}}' containerd)" ge {CONTAINERD_MIN}"#
+    );
+    let refuse = format!(
+        "echo 'Kubernetes needs containerd {CONTAINERD_MIN} or newer: upgrade that package on this \
+         node, then run `ennead up` again' >&2; exit 1"
+    );
+    run_unless(&["sh", "-c", &refuse], &["sh", "-c", &is_recent], HEALTH_DEADLINE_S)
 }
 
 /// containerd confines pods with AppArmor only if this package is installed. It is not among the

@@ -5,6 +5,7 @@ use ennead_model::{App, ComponentName, NodeName, Risk};
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
+use super::snapshot::Snapshot;
 use crate::{ComponentAction, Subject};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -12,6 +13,8 @@ use crate::{ComponentAction, Subject};
 pub enum Action {
     /// Derives the keys that all API servers share.
     Keys,
+    /// Saves the store before a new minor version starts.
+    SaveStore(Snapshot),
     /// Encrypts all Secrets with the key in use, while there are two. It names the control planes,
     /// so that it runs again when one has left: that one may have written with the previous key.
     Encrypt(Vec<NodeName>),
@@ -37,7 +40,7 @@ impl ComponentAction for Action {
     fn timeout_s(&self) -> u32 {
         match self {
             Self::Keys | Self::Access | Self::Spread | Self::SpreadNow | Self::Forget(_) => 90,
-            Self::Encrypt(_) => 300,
+            Self::Encrypt(_) | Self::SaveStore(_) => 300,
             // Disruption budgets may delay the eviction of pods, which then finish their work.
             Self::Drain(_) => 600 + App::STOP_SECONDS_MAX,
             Self::Uncordon(_) | Self::ReportKill(_) => 60,

@@ -11,7 +11,7 @@ use super::api::{Api, Kind, Selector};
 use super::objects::prelude::*;
 use super::plan::{ACCESS_PATH, ADMISSION_PATH};
 use super::spread::{Returned, spread};
-use super::{NAME, keys, killed, kubectl, slow_stops};
+use super::{NAME, keys, killed, kubectl, slow_stops, snapshot};
 use crate::ComponentAction as _;
 use crate::component::ComponentError;
 
@@ -31,6 +31,7 @@ pub(super) async fn apply(
 ) -> Result<bool, ComponentError> {
     match Action::parse(verb, arguments)? {
         Action::Keys => keys::derive_all(host).await,
+        Action::SaveStore(wanted) => snapshot::save(host, wanted).await,
         Action::Encrypt(_) => keys::encrypt_again(host).await,
         Action::Access => access(host).await,
         Action::Spread => spread(host, Returned::None).await,

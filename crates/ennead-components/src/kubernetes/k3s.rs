@@ -9,8 +9,8 @@ use ennead_model::{Node, NodeAction, Ref, RefKind, components};
 
 use super::access::SERVER;
 use super::plan::{
-    API_PORT, AUTHENTICATION_PATH, NODE_PORTS, SCHEDULER_PATH, SECRET_PATH, certificates,
-    scheduler_config, service_unit, store, unit_path,
+    API_PORT, AUTHENTICATION_PATH, NODE_PORTS, SCHEDULER_PATH, SECRET_PATH, UNUSED_METRICS,
+    certificates, election, scheduler_config, service_unit, store, unit_path,
 };
 use super::{NAME, SERVICES, cluster_prefix};
 use crate::action::{directory, file, peers, secret_file, tcp};
@@ -28,7 +28,7 @@ pub(crate) const CONFIG_PATH: &str = "/etc/rancher/k3s/config.yaml";
 /// The token of control planes. K3s encrypts its own keys with it.
 pub(super) const TOKEN_SECRET: &str = "k3s-token";
 /// The secret with which workers join. It grants no other access.
-const JOIN_SECRET: &str = "kubernetes-join";
+pub(super) const JOIN_SECRET: &str = "kubernetes-join";
 const JOIN_PATH: &str = "/etc/kubernetes/join";
 /// CAs that the API server trusts for clients.
 const CLIENTS_PATH: &str = "/etc/kubernetes/clients.pem";
@@ -51,6 +51,7 @@ struct Config<'a> {
     clients: &'a str,
     roots: &'a str,
     authentication: &'a str,
+    election: Vec<&'a str>,
 }
 
 #[derive(Template)]
@@ -96,6 +97,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, mut shared: Declaratio
         clients: CLIENTS_PATH,
         roots: ROOTS_PATH,
         authentication: AUTHENTICATION_PATH,
+        election: election(context).split(' ').map(|flag| flag.trim_start_matches('-')).collect(),
     };
     let unit = Unit { program: program(), ca: CA_PATH, clients: CLIENTS_PATH, roots: ROOTS_PATH };
     let (request, join) = join_secret(JOIN_PATH);
@@ -118,6 +120,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node, mut shared: Declaratio
     shared.units.push(service_unit(&SERVER, &files));
 
     let purpose = "K3s: workers join, and pods use the API";
-    shared.ports.push(tcp(JOIN_PORT, peers(&[components::KUBELET]), purpose));
+    // Control planes dial each other there too.
+    let clients = peers(&[NAME, components::KUBELET]);
+    shared.ports.push(tcp(JOIN_PORT, clients, purpose).direct().for_containers());
     shared
 }

@@ -32,8 +32,11 @@ impl Minor {
 
     /// Finds the version in the path of a unit's program.
     fn of_unit(unit: &str) -> Option<Self> {
-        let program = unit.lines().find_map(|line| line.strip_prefix("ExecStart="))?;
-        Self::parse(program.strip_prefix(artifact::DIR)?.split_once('-')?.1)
+        Self::of_program(unit.lines().find_map(|line| line.strip_prefix("ExecStart="))?)
+    }
+
+    pub(super) fn of_program(path: &str) -> Option<Self> {
+        Self::parse(path.strip_prefix(artifact::DIR)?.split_once('-')?.1)
     }
 }
 

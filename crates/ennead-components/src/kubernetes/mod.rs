@@ -23,6 +23,7 @@ pub mod pod_volumes;
 mod secrets;
 pub mod shell;
 pub mod slow_stops;
+mod snapshot;
 mod spec;
 mod spread;
 #[cfg(test)]
@@ -67,11 +68,18 @@ pub static COMPONENT: Component = Component {
     // If the component left a node, workers would still use the node's address, and the cluster
     // would still list the node.
     can_leave: |_| false,
-    kept_secrets: &[(
-        k3s::TOKEN_SECRET,
-        "K3s could not decrypt its own keys with a new token; inside the private network, the \
+    kept_secrets: &[
+        (
+            k3s::TOKEN_SECRET,
+            "K3s could not decrypt its own keys with a new token; inside the private network, the \
          token gives all rights in Kubernetes; only a new platform has another one",
-    )],
+        ),
+        (
+            k3s::JOIN_SECRET,
+            "with a new one, K3s would refuse to start; it lets a worker join, and only inside the \
+         private network",
+        ),
+    ],
     phased_secrets: &[plan::SECRET],
     observe: |host| observed(observe::observe(host)),
     warnings: warnings::<Status>,

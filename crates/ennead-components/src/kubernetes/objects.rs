@@ -9,9 +9,7 @@ use std::sync::LazyLock;
 use jiff::Timestamp;
 use k8s_openapi::Metadata;
 pub use k8s_openapi::api::apps::v1::{Deployment, ReplicaSet};
-use k8s_openapi::api::apps::v1::{
-    DeploymentSpec, DeploymentStatus, DeploymentStrategy, ReplicaSetSpec, ReplicaSetStatus,
-};
+use k8s_openapi::api::apps::v1::{DeploymentStatus, DeploymentStrategy, ReplicaSetStatus};
 pub use k8s_openapi::api::batch::v1::{CronJob, Job};
 use k8s_openapi::api::batch::v1::{CronJobStatus, JobSpec, JobStatus};
 use k8s_openapi::api::core::v1::{
@@ -160,7 +158,7 @@ macro_rules! or_empty {
 }
 
 or_empty!(String, Texts, ObjectMeta, Template, PodSpec, PodStatus, ContainerState);
-or_empty!(DeploymentSpec, DeploymentStatus, DeploymentStrategy, ReplicaSetSpec, ReplicaSetStatus);
+or_empty!(DeploymentStatus, DeploymentStrategy, ReplicaSetStatus);
 or_empty!(JobSpec, JobStatus, CronJobStatus, NodeSpec, NodeStatus, ServiceSpec);
 
 /// An object of any kind.

@@ -71,7 +71,7 @@ const SCHEDULER: Purpose<'static> =
     Purpose { name: "kube-scheduler", common_name: "system:kube-scheduler", ..CONTROLLERS };
 
 /// Histograms that no alert or dashboard uses. They are 16,000 of an API server's 20,000 series.
-const UNUSED_METRICS: [&str; 8] = [
+pub(super) const UNUSED_METRICS: [&str; 8] = [
     "apiserver_request_body_size_bytes",
     "apiserver_request_duration_seconds",
     "apiserver_request_sli_duration_seconds",
@@ -140,6 +140,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let purpose = "encrypts the secrets of Kubernetes and signs the tokens of its pods";
     shared.secrets.push(SecretRequest::generated(SECRET, purpose));
     let members = context.fleet.running(NAME).map(|member| member.name.clone()).collect();
+    shared.prepare.push(Action::Keys.to_node_action());
     shared.finish.push(Action::Encrypt(members).to_node_action());
 
     Declaration {
@@ -161,7 +162,6 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         .chain(shared.files)
         .chain(unit_files(context, node, &controllers))
         .collect(),
-        prepare: vec![Action::Keys.to_node_action()],
         units: vec![
             service_unit(&SERVER, &[SECRET_PATH, OTHER_SECRET_PATH, AUTHENTICATION_PATH]),
             service_unit(&CONTROLLERS, &[&controllers, SECRET_PATH]),
@@ -195,6 +195,7 @@ fn shared(context: &Context<'_>, node: &Node) -> Declaration {
             file(ADMISSION_PATH, super::admission::admission_policies()),
             file(AUTHENTICATION_PATH, include_str!("templates/authentication.yaml")),
         ],
+        prepare: Vec::from_iter(super::snapshot::action(context, node)),
         finish: vec![Action::Access.to_node_action(), Action::Forget(workers).to_node_action()],
         ports: vec![
             tcp(
@@ -270,7 +271,7 @@ pub(super) fn service_unit(purpose: &Purpose<'_>, files: &[&str]) -> NodeAction 
 /// renew its lease in time exits, and no pod is replaced until another one has started its work.
 /// With 4 s to renew, this happened when a worker failed on a busy machine. A single control plane
 /// uses no election.
-fn election(context: &Context<'_>) -> &'static str {
+pub(super) fn election(context: &Context<'_>) -> &'static str {
     if context.fleet.running(NAME).count() > 1 {
         "--leader-elect-lease-duration=12s --leader-elect-renew-deadline=10s --leader-elect-retry-period=2s"
     } else {

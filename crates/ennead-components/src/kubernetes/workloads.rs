@@ -47,7 +47,7 @@ impl Objects {
 }
 
 fn recreates(deployment: &Deployment) -> bool {
-    deployment.spec.or_empty().strategy.or_empty().type_.or_empty() == "Recreate"
+    deployment.spec.strategy.or_empty().type_.or_empty() == "Recreate"
 }
 
 pub trait Workload: Object + Sync {
@@ -74,13 +74,13 @@ pub trait Workload: Object + Sync {
 
 impl Workload for Deployment {
     fn template(&self) -> &Template {
-        &self.spec.or_empty().template
+        &self.spec.template
     }
 }
 
 impl Workload for ReplicaSet {
     fn template(&self) -> &Template {
-        self.spec.or_empty().template.or_empty()
+        self.spec.template.or_empty()
     }
 }
 
@@ -107,7 +107,7 @@ macro_rules! replicas {
     ($($kind:ty),*) => {$(
         impl Replicas for $kind {
             fn wanted(&self) -> u32 {
-                count(self.spec.or_empty().replicas)
+                count(self.spec.replicas)
             }
 
             fn ready(&self) -> u32 {

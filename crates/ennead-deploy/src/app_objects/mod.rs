@@ -177,7 +177,7 @@ pub fn deployment(release: &Release<'_>) -> Deployment {
 
     let mut metadata = labelled(app.name.as_str(), app_labels(&app.name));
     annotate(&mut metadata, "kubernetes.io/change-cause", &release.version);
-    Deployment { metadata, spec: Some(spec), status: None }
+    Deployment { metadata, spec, status: None }
 }
 
 fn replica(release: &Release<'_>) -> PodTemplateSpec {

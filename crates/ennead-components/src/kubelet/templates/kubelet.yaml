@@ -28,6 +28,8 @@ evictionHard:
   nodefs.available: {{ reserve_mib }}Mi
   imagefs.available: {{ reserve_mib }}Mi
   nodefs.inodesFree: "5%"
+# K3s would evict until another tenth of the disk is free.
+evictionMinimumReclaim: { nodefs.available: "0", imagefs.available: "0" }
 # Unused images go before the alert WorkerDiskLow fires, and so before pods are evicted.
 imageGCHighThresholdPercent: 75
 imageGCLowThresholdPercent: 70

@@ -21,6 +21,8 @@ egress-selector-mode: disabled
 disable: [coredns, local-storage, metrics-server, servicelb, traefik]
 disable-cloud-controller: true
 disable-helm-controller: true
+# Its controller starts after the pods. Workers run ours.
+disable-network-policy: true
 kube-apiserver-arg:
   # K3s' own programs use the loopback address and see K3s' certificate there; all others see the platform's.
   - bind-address=0.0.0.0
@@ -32,9 +34,16 @@ kube-apiserver-arg:
   - kubelet-client-key={{ own.key_path() }}
   - default-not-ready-toleration-seconds=20
   - default-unreachable-toleration-seconds=20
+  - disabled-metrics={{ UNUSED_METRICS.join(",") }}
 kube-scheduler-arg:
+{%- for option in election %}
+  - {{ option }}
+{%- endfor %}
   - config={{ SCHEDULER_PATH }}
 kube-controller-manager-arg:
+{%- for option in election %}
+  - {{ option }}
+{%- endfor %}
   - root-ca-file={{ roots }}
   # The pods' addresses are derived from the worker's own address.
   - allocate-node-cidrs=false
