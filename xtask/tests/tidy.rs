@@ -301,7 +301,7 @@ fn shared_parts_know_no_component() {
 #[rustfmt::skip]
 const OFFERED: &[(&str, &str)] = &[
     ("home", "LOCK_PATH Return STAY_PATH of_app"),
-    ("wireguard", "uses_port"),
+    ("wireguard", "IN_USE SITE_MTU uses_port"),
     ("vpn", "gateways"),
     ("disks", "HELPER_PORT data_stays database_volume database_volume_name encrypts_nothing \
                key_generation volume_id"),

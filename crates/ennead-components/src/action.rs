@@ -116,6 +116,7 @@ pub(crate) fn port(number: u16, protocol: Protocol, peers: Peers, purpose: &str)
         for_containers: false,
         container_limit: None,
         clients: &[],
+        is_direct: false,
         purpose: purpose.to_owned(),
     }
 }

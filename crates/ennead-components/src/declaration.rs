@@ -170,6 +170,8 @@ pub struct Port {
     /// The names of the client certificates that its service accepts. Empty if no certificate
     /// grants access.
     pub clients: &'static [&'static str],
+    /// Whether its packets bypass the tunnels within a site.
+    pub is_direct: bool,
     /// What the port is for, in a few words.
     pub purpose: String,
 }
@@ -187,9 +189,16 @@ impl Port {
     }
 
     /// Declares the client certificates that grant access to the port. The service's configuration
-    /// must enforce this.
+    /// must enforce this. So the port has TLS, and is [direct](Port::direct).
     pub(crate) fn accepts(self, clients: &'static [&'static str]) -> Self {
-        Self { clients, ..self }
+        Self { clients, ..self.direct() }
+    }
+
+    /// Lets the port's packets bypass the tunnels within a site. Only for a service that refuses
+    /// clients without TLS, or that must see the bare network and sends no data. The number must
+    /// not depend on applications, because a deploy does not change routes.
+    pub(crate) fn direct(self) -> Self {
+        Self { is_direct: true, ..self }
     }
 }
 
@@ -200,7 +209,7 @@ pub struct Interface {
     /// any suffix.
     pub name: String,
     /// Source addresses that may arrive only through this interface, or through others that carry
-    /// the same ones.
+    /// the same ones. Those of the node's own site may also arrive through its private network.
     pub carries: Vec<Prefix>,
     /// Whether the node forwards packets from and to it.
     pub forwards: bool,

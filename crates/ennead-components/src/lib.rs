@@ -44,6 +44,7 @@ mod limits;
 pub mod liveness;
 pub mod logs;
 mod memory;
+pub mod mesh;
 pub mod metrics;
 mod monitoring;
 mod notice;
@@ -128,6 +129,7 @@ components! {
     base,
     firewall,
     wireguard,
+    mesh,
     vpn,
     tang,
     disks,

@@ -22,6 +22,7 @@ pub const KUBELET: &ComponentName = &ComponentName::known("kubelet");
 pub const KUBERNETES: &ComponentName = &ComponentName::known("kubernetes");
 pub const KUBERNETES_ETCD: &ComponentName = &ComponentName::known("kubernetes-etcd");
 pub const LOGS: &ComponentName = &ComponentName::known("logs");
+pub const MESH: &ComponentName = &ComponentName::known("mesh");
 pub const METRICS: &ComponentName = &ComponentName::known("metrics");
 pub const PGBOUNCER: &ComponentName = &ComponentName::known("pgbouncer");
 pub const POOLER: &ComponentName = &ComponentName::known("pooler");

@@ -124,15 +124,8 @@ mod tests {
 
         for name in fleet("default").nodes.values().flat_map(|node| &node.components) {
             let runs = starter.running(name).next().is_some();
-            assert!(runs || ["wireguard", "home", "vpn"].contains(&name.as_str()), "{name}");
+            assert!(runs || ["home", "vpn"].contains(&name.as_str()), "{name}");
         }
-    }
-
-    #[test]
-    fn one_site_needs_no_tunnel() {
-        let spec = parse_spec(preset("seed").unwrap().text, Catalogue::embedded()).spec.unwrap();
-        assert_eq!(spec.fleet.nodes.len(), 3);
-        assert_eq!(spec.fleet.running(components::WIREGUARD).count(), 0);
     }
 
     #[test]

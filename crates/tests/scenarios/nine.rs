@@ -4,6 +4,7 @@
 
 pub(super) mod alerts;
 pub(super) mod crm;
+mod links;
 mod losses;
 mod reach;
 
@@ -51,6 +52,8 @@ pub(super) fn checks() -> Checks {
         wait_for_a_backup(lab);
         crm::while_writing(lab, || drop(lab.run("backup test").succeeds().prints("is whole")));
     });
+
+    checks.run("no private link carries readable data", links::expect_nothing_readable);
 
     checks.run("a replica that hangs is restarted", crm::freeze_a_replica);
     checks.run("the replicas of two lost workers run on the third", losses::lose_two_workers);

@@ -45,6 +45,8 @@ struct Rule {
 struct Carriers {
     names: String,
     carries: String,
+    /// Those that may arrive nowhere else: all but the node's own site.
+    exclusive: String,
 }
 
 #[derive(Template)]
@@ -56,6 +58,8 @@ struct Rules<'a> {
     operator: String,
     sets: Vec<Set>,
     ways: Vec<Carriers>,
+    /// The node's own site, if its addresses also arrive through tunnels.
+    tunnelled_site: Option<Prefix>,
     forwards: Vec<String>,
     for_world: Vec<Rule>,
     /// The TCP ports of the public interface, SSH among them. Their connections are not tracked.
@@ -96,6 +100,10 @@ fn public_ports(openings: &[Opening]) -> String {
     public.map(|port| port.number.to_string()).collect::<Vec<_>>().join(", ")
 }
 
+fn echo_port(context: &Context<'_>) -> Option<u16> {
+    context.fleet.running(components::GUARD).next().map(|_| context.options.guard.echo_port)
+}
+
 fn for_people(openings: &[Opening], node: &Node) -> Vec<Rule> {
     let admits_node = |opening: &&Opening| match &opening.port.peers {
         Peers::Fleet => true,
@@ -110,21 +118,19 @@ pub(super) fn rules(context: &Context<'_>, node: &Node) -> String {
     let interfaces = interfaces(context, node);
     let openings = openings(context, node);
     let limits = postgres::Limits::of(context);
+    let site = context.fleet.sites[&node.site].private_prefix;
     let mut rules = Rules {
         node: node.name.as_str(),
         address: node.address,
         private: prefixes(private_prefixes(context)),
         operator: prefixes(context.options.firewall.operator_prefixes()),
         sets: Vec::new(),
-        ways: ways(&interfaces),
+        ways: ways(&interfaces, site),
+        tunnelled_site: interfaces.iter().any(|it| it.carries.contains(&site)).then_some(site),
         forwards: names(&interfaces, |it| it.forwards && !it.has_containers),
         for_world: Vec::new(),
         public_ports: public_ports(&openings),
-        echo_port: context
-            .fleet
-            .running(components::GUARD)
-            .next()
-            .map(|_| context.options.guard.echo_port),
+        echo_port: echo_port(context),
         for_nodes: Vec::new(),
         for_operator: Vec::new(),
         people: names(&interfaces, |it| it.has_people),
@@ -215,21 +221,21 @@ fn names(interfaces: &[Interface], is_wanted: impl Fn(&Interface) -> bool) -> Ve
 
 /// Interfaces that carry the same addresses need a common rule. Separate rules would drop each
 /// other's packets.
-fn ways(interfaces: &[Interface]) -> Vec<Carriers> {
-    let mut by_carried: Vec<(String, Vec<String>)> = Vec::new();
+fn ways(interfaces: &[Interface], site: Prefix) -> Vec<Carriers> {
+    let mut by_carried: Vec<(&[Prefix], Vec<String>)> = Vec::new();
     for interface in interfaces.iter().filter(|it| !it.carries.is_empty()) {
-        let carries = prefixes(interface.carries.iter().copied());
         let name = format!("\"{}\"", interface.name);
-        match by_carried.iter_mut().find(|(other, _)| *other == carries) {
+        match by_carried.iter_mut().find(|(other, _)| *other == interface.carries) {
             Some((_, names)) => names.push(name),
-            None => by_carried.push((carries, vec![name])),
+            None => by_carried.push((&interface.carries, vec![name])),
         }
     }
 
-    let way = |(carries, names): (String, Vec<String>)| {
+    let way = |(carries, names): (&[Prefix], Vec<String>)| {
         let names =
             if names.len() == 1 { names.concat() } else { format!("{{ {} }}", names.join(", ")) };
-        Carriers { names, carries }
+        let exclusive = prefixes(carries.iter().copied().filter(|prefix| *prefix != site));
+        Carriers { names, carries: prefixes(carries.iter().copied()), exclusive }
     };
     by_carried.into_iter().map(way).collect()
 }

@@ -66,7 +66,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             OnChange::Restart,
             &[CONFIG_PATH.into(), UNIT_PATH.into(), CLIENT.cert_path(), CA_PATH.into()],
         )],
-        ports: vec![udp(options.echo_port, Peers::Fleet, "echo requests and heartbeats")],
+        ports: vec![udp(options.echo_port, Peers::Fleet, "echo requests and heartbeats").direct()],
         health: Some(passes(Agent::GuardStatus.command())),
         alerts: include_str!("alerts.yml").to_owned(),
         health_deadline_s: HEALTH_DEADLINE_S,

@@ -46,6 +46,7 @@ pub static COMPONENT: Component = Component {
     after: &[
         components::BASE,
         components::WIREGUARD,
+        components::MESH,
         components::DISKS,
         components::POSTGRES,
         components::PGBOUNCER,

@@ -142,9 +142,11 @@ fn declare_with(context: &Context<'_>, node: &Node, spare_mib: u32) -> Declarati
             deadline_s: READY_DEADLINE_S,
         }],
         ports: vec![
-            tcp(WRITE_PORT, Peers::Fleet, "the primary").for_containers_up_to(pooled_max),
-            tcp(READ_PORT, Peers::Fleet, "replicas").for_containers_up_to(pooled_max),
-            tcp(DIRECT_PORT, Peers::Fleet, "the primary without the pooler").for_containers(),
+            tcp(WRITE_PORT, Peers::Fleet, "the primary").direct().for_containers_up_to(pooled_max),
+            tcp(READ_PORT, Peers::Fleet, "replicas").direct().for_containers_up_to(pooled_max),
+            tcp(DIRECT_PORT, Peers::Fleet, "the primary without the pooler")
+                .direct()
+                .for_containers(),
             tcp(STATUS_PORT, Peers::Fleet, "status and metrics"),
         ],
         metrics: vec![Endpoint {

@@ -52,7 +52,7 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         priorities: vec![(UNIT_NAME.to_owned(), Priority::Heartbeat)],
         units: vec![unit(UNIT_NAME, OnChange::Restart, &[CONFIG_PATH.into(), UNIT_PATH.into()])],
-        ports: vec![udp(port, peers(&[components::GUARD]), "heartbeats of the guards")],
+        ports: vec![udp(port, peers(&[components::GUARD]), "heartbeats of the guards").direct()],
         health: Some(Condition::UnitActive { unit: UNIT_NAME.to_owned() }),
         health_deadline_s: HEALTH_DEADLINE_S,
         ..Declaration::default()

@@ -173,7 +173,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         finish: vec![limit_logins(context)],
         ports: vec![
-            tcp(PORT, Peers::Fleet, "PostgreSQL through the pooler"),
+            tcp(PORT, Peers::Fleet, "PostgreSQL through the pooler").direct(),
             metrics_port(EXPORTER_PORT),
         ],
         metrics: vec![slow_metrics(EXPORTER, EXPORTER_PORT)],

@@ -172,7 +172,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         ],
         leave: vec![Action::HandOverPrimary(HandOver::of(node)).to_node_action()],
         ports: vec![
-            tcp(PORT, Peers::Fleet, "PostgreSQL"),
+            tcp(PORT, Peers::Fleet, "PostgreSQL").direct(),
             tcp(
                 REST_PORT,
                 peers(&[
@@ -183,7 +183,8 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
                     components::PROMETHEUS,
                 ]),
                 "Patroni's REST API",
-            ),
+            )
+            .direct(),
             metrics_port(EXPORTER_PORT),
         ],
         metrics: vec![metrics("patroni", REST_PORT), slow_metrics(EXPORTER, EXPORTER_PORT)],

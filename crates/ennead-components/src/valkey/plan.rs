@@ -147,7 +147,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         // The units would hand over too, but Sentinel stops first.
         leave: vec![Action::Leave.to_node_action()],
         ports: vec![
-            tcp(SENTINEL_PORT, peers(&[NAME]), "Sentinels"),
+            tcp(SENTINEL_PORT, peers(&[NAME]), "Sentinels").direct(),
             tcp(METRICS_PORT, peers(&[components::PROMETHEUS]), "metrics"),
         ],
         metrics: caches.iter().map(endpoint).collect(),

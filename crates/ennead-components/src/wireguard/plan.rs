@@ -17,11 +17,13 @@ use crate::{ComponentAction as _, Context, Declaration, Interface, Peers, Priori
 pub const INTERFACES: [&str; 2] = ["wg0", "wg1"];
 /// The name in the reference to the interface through which nodes send.
 pub const IN_USE: &str = "in-use";
+/// Largest packet through a tunnel within a site, in bytes: the private network's 1450, less 60.
+pub(crate) const SITE_MTU: u16 = 1390;
 
 /// One of the [`INTERFACES`].
 struct Tunnels {
     interface: &'static str,
-    /// UDP port on the public address.
+    /// UDP port, on the public address for other sites and on the private one for the own.
     port: u16,
     unit: &'static str,
 }
@@ -44,7 +46,7 @@ struct Peer {
     name: String,
     address: String,
     public_key: Ref,
-    public_address: Ref,
+    endpoint: String,
 }
 
 #[derive(Template)]
@@ -84,18 +86,14 @@ pub(crate) fn uses_port(port: u16) -> bool {
     TUNNELS.iter().any(|tunnels| tunnels.port == port)
 }
 
-/// Returns whether nodes are in more than one site.
-pub(super) fn has_several_sites(context: &Context<'_>) -> bool {
-    let sites: BTreeSet<_> = context.fleet.nodes.values().map(|node| &node.site).collect();
-    sites.len() > 1
-}
-
 pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let peers: Vec<&Node> =
-        context.fleet.nodes.values().filter(|it| it.site != node.site).collect();
-    let addresses: Vec<String> = peers.iter().map(|peer| peer.address.to_string()).collect();
-    let addresses = addresses.join(" ");
+        context.fleet.nodes.values().filter(|it| it.name != node.name).collect();
+    let distant = addresses(peers.iter().copied().filter(|it| it.site != node.site));
+    let addresses = addresses(peers.iter().copied());
     let prefixes = other_prefixes(context, node);
+    let own_prefix = context.fleet.sites[&node.site].private_prefix;
+    let admitted = if prefixes.is_empty() { Peers::Fleet } else { Peers::World };
     let is_encrypted = context.options.disks.encrypted;
 
     let mut declaration = Declaration {
@@ -104,14 +102,14 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         files: vec![
             file(IN_USE_PATH, format!("{}\n", Ref::new(RefKind::WgInterface, IN_USE))),
             script(ROUTE_PATH, render(&Routes { address: node.address, prefixes: &prefixes })),
-            script(CHECK_PATH, render(&Check { peers: &addresses, prefixes: &prefixes })),
+            script(CHECK_PATH, render(&Check { peers: &distant, prefixes: &prefixes })),
         ],
         finish: vec![Action::Route.to_node_action()],
         health: Some(health()),
         health_deadline_s: HEALTH_DEADLINE_S,
         ..Declaration::default()
     };
-    declaration.files.extend(is_encrypted.then(|| only_from(&peers)));
+    declaration.files.extend(is_encrypted.then(|| only_from(node, &peers)));
 
     for (index, tunnels) in TUNNELS.iter().enumerate() {
         let config_path = format!("/etc/wireguard/{}.conf", tunnels.interface);
@@ -131,14 +129,12 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         let watches = [config_path.into(), unit_path.into()];
         declaration.units.push(unit(tunnels.unit, OnChange::Reload, &watches));
         declaration.priorities.push((tunnels.unit.to_owned(), Priority::Heartbeat));
-        declaration.ports.push(udp(
-            tunnels.port,
-            Peers::World,
-            "tunnels from nodes of other sites",
-        ));
+        declaration
+            .ports
+            .push(udp(tunnels.port, admitted.clone(), "tunnels between nodes").direct());
         declaration.interfaces.push(Interface {
             name: tunnels.interface.to_owned(),
-            carries: prefixes.clone(),
+            carries: [prefixes.as_slice(), &[own_prefix]].concat(),
             forwards: false,
             has_containers: false,
             has_people: false,
@@ -147,23 +143,36 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration
 }
 
+fn addresses<'a>(nodes: impl Iterator<Item = &'a Node>) -> String {
+    nodes.map(|node| node.address.to_string()).collect::<Vec<_>>().join(" ")
+}
+
+/// Returns the address at which a node reaches the tunnels of a peer.
+fn endpoint(node: &Node, peer: &Node) -> String {
+    if peer.site == node.site {
+        peer.address.to_string()
+    } else {
+        Ref::new(RefKind::PublicIp, &peer.name).to_string()
+    }
+}
+
 fn config(tunnels: &Tunnels, node: &Node, peers: &[&Node]) -> String {
     let key = |kind, node: &Node| Ref::new(kind, format!("{}/{}", tunnels.interface, node.name));
     let peers = peers.iter().map(|&peer| Peer {
         name: peer.name.to_string(),
         address: peer.address.to_string(),
         public_key: key(RefKind::WgPublic, peer),
-        public_address: Ref::new(RefKind::PublicIp, &peer.name),
+        endpoint: endpoint(node, peer),
     });
     let private_key = key(RefKind::WgPrivate, node);
     render(&Config { private_key, peers: peers.collect(), port: tunnels.port })
 }
 
-/// Returns rules that accept tunnel traffic only from the peers' public addresses. WireGuard
+/// Returns rules that accept tunnel traffic only from the peers' own addresses. WireGuard
 /// follows a peer to any address, so the key on a stolen disk could otherwise reach the nodes that
 /// unlock the disk.
-fn only_from(peers: &[&Node]) -> NodeAction {
-    let addresses = peers.iter().map(|peer| Ref::new(RefKind::PublicIp, &peer.name).to_string());
+fn only_from(node: &Node, peers: &[&Node]) -> NodeAction {
+    let addresses = peers.iter().map(|peer| endpoint(node, peer));
     let addresses = addresses.collect::<Vec<_>>().join(", ");
     let of_port = |Tunnels { port, .. }| {
         format!(
@@ -186,7 +195,7 @@ fn other_prefixes(context: &Context<'_>, node: &Node) -> Vec<Prefix> {
     sites.map(|site| site.private_prefix).collect()
 }
 
-/// Healthy if both interfaces run, there is a route to every other site, and any peer answers.
+/// Healthy if both interfaces run. With other sites, each needs a route, and one node must answer.
 fn health() -> Condition {
     let runs = TUNNELS.map(|tunnels| Condition::UnitActive { unit: tunnels.unit.to_owned() });
     Condition::All { of: runs.into_iter().chain([succeeds(&[CHECK_PATH])]).collect() }

@@ -82,8 +82,8 @@ fn pairs_match_the_declarations() {
     10.1.0.11:5432/tcp true: postgres: PostgreSQL
     10.1.0.11:8008/tcp true: postgres: Patroni's REST API
     10.1.0.11:9187/tcp false: postgres: metrics
-    10.1.0.11:51819/udp true: wireguard: tunnels from nodes of other sites
-    10.1.0.11:51820/udp true: wireguard: tunnels from nodes of other sites
+    10.1.0.11:51819/udp true: wireguard: tunnels between nodes
+    10.1.0.11:51820/udp true: wireguard: tunnels between nodes
     "#);
 }
 
@@ -155,7 +155,7 @@ fn a_difference_is_an_error_that_names_both_nodes() {
     error: nodes.edge-1: it was not asked [net-unknown]
     error: nodes.data-1: edge-2 reaches 10.1.0.11:22/tcp (base: SSH), which should be closed to it: refused: nothing listens [net-open]
     error: nodes.data-1: edge-2 does not reach 10.1.0.11:5432/tcp (postgres: PostgreSQL): no answer [net-closed]
-    error: nodes.data-1: edge-2 does not reach 10.1.0.11:51820/udp (wireguard: tunnels from nodes of other sites): no route [net-closed]
+    error: nodes.data-1: edge-2 does not reach 10.1.0.11:51820/udp (wireguard: tunnels between nodes): no route [net-closed]
     "#);
     assert!(!report.as_declared);
 }

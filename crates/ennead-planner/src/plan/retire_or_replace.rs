@@ -127,6 +127,7 @@ pub(super) fn has_a_role(component: &ComponentName) -> bool {
         components::BASE,
         components::FIREWALL,
         components::WIREGUARD,
+        components::MESH,
         components::JOURNAL,
         components::ELASTICSEARCH,
         components::METRICS,

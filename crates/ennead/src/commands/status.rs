@@ -39,6 +39,7 @@ const SUPPORT: &[&ComponentName] = &[
     components::HOME,
     components::JOURNAL,
     components::KUBERNETES_ETCD,
+    components::MESH,
     components::METRICS,
     components::PGBOUNCER,
     components::POOLER,

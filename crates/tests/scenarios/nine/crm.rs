@@ -42,7 +42,10 @@ pub(crate) fn sign_in(lab: &TestLab) {
     lab.place.ennead(&["app", "exec", "crm-api", "--", "sh", "-c", &sample]).succeeds();
     let account = sql(lab, "SELECT id FROM public.accounts LIMIT 1");
     lab.place.put(ACCOUNT, &format!("accounts/{account}"));
+    open_a_session(lab);
+}
 
+pub(super) fn open_a_session(lab: &TestLab) {
     let body = format!(r#"{{"email": "ada@example.com", "password": "{PASSWORD}"}}"#);
     let cookies = lab.place.path().join(COOKIES);
     let keep = ["--cookie-jar", cookies.to_str().unwrap(), "--max-time", "60"];

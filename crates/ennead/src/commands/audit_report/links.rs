@@ -1,7 +1,7 @@
 //! Which links are encrypted, as far as the platform shows it.
 
 use ennead_console::audit_report::Section;
-use ennead_model::{Inventory, NodeName, Observation, components};
+use ennead_model::{Inventory, components};
 use ennead_platform::database::query;
 use ennead_platform::session::Session;
 
@@ -31,15 +31,15 @@ pub(super) async fn section(session: &Session, inventory: &Inventory) -> Section
         }
     }
 
-    if fleet.sites.len() > 1 {
-        let tunnels = |node: &&_| inventory.observation(node, components::WIREGUARD);
-        let nodes = || fleet.nodes.keys().map(NodeName::as_str);
-        let healthy = nodes().filter(|node| tunnels(node).is_some_and(Observation::is_healthy));
-        let text =
-            format!("WireGuard, healthy on {} of {} servers", healthy.count(), nodes().count());
-        section.rows.push(vec!["Between sites".to_owned(), text]);
+    let tunnels = [
+        ("Between sites", components::WIREGUARD, fleet.sites.len() > 1),
+        ("Within a site, unless it has TLS", components::MESH, fleet.nodes.len() > 1),
+    ];
+    for (link, component, _) in tunnels.into_iter().filter(|(_, _, exists)| *exists) {
+        let instances = fleet.nodes.keys().map(|it| inventory.observation(it.as_str(), component));
+        let healthy = instances.flatten().filter(|it| it.is_healthy()).count();
+        let text = format!("WireGuard, healthy on {healthy} of {} servers", fleet.nodes.len());
+        section.rows.push(vec![link.to_owned(), text]);
     }
-    let plain = "Within a site, requests from load balancers to applications, and between applications, are not encrypted.";
-    section.gaps.push(plain.to_owned());
     section
 }
