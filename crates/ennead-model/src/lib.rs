@@ -14,6 +14,7 @@ pub mod digest;
 pub mod entry;
 pub mod finding;
 pub mod fleet;
+pub mod format_version;
 pub mod home;
 pub mod inventory;
 pub mod known;

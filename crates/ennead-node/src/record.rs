@@ -3,17 +3,15 @@
 use std::collections::BTreeMap;
 
 use camino::Utf8PathBuf;
+use ennead_model::format_version::FormatVersion;
 use ennead_model::{Condition, Digest, NodeAction, NodeOrder, Outline, sha256_hex};
 use serde::{Deserialize, Serialize};
-
-/// Version of the record's JSON.
-pub(crate) const RECORD_FORMAT_VERSION: u32 = 1;
 
 /// What was applied for one component. Written without `applied` before the first action and
 /// completed after the last, so that an interrupted order can be detected.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Record {
-    pub(crate) format_version: u32,
+    pub(crate) format_version: FormatVersion<1>,
     pub(crate) generation: u64,
     pub(crate) applied: Option<Digest>,
     /// Written with `applied`. Records of earlier versions have none.
@@ -111,7 +109,7 @@ impl Record {
     /// Creates the record of an order that is starting.
     pub(crate) fn begun(order: &NodeOrder) -> Self {
         Self {
-            format_version: RECORD_FORMAT_VERSION,
+            format_version: FormatVersion,
             generation: order.generation,
             applied: None,
             outline: None,

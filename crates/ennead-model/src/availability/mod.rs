@@ -65,6 +65,7 @@ pub type ByAddress = BTreeMap<Ipv4Addr, Spans>;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Record {
+    pub format_version: crate::format_version::FormatVersion<1>,
     /// When it probed.
     pub ran: Spans,
     /// When DNS named each address, including the TTL.

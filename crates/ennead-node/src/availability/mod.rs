@@ -57,7 +57,7 @@ async fn read_failures(visitors: &RefCell<Visitors>) -> std::io::Result<()> {
 async fn keep_record(client: &reqwest::Client, visitors: &RefCell<Visitors>) {
     let mut writer = Writer::default();
     let mut path = path_of(clock::now());
-    let mut record: Record = read(path.as_str());
+    let mut record = open_day(&path);
     let mut last = record.ran.end().unwrap_or_default();
     let mut is_saved = true;
 
@@ -66,7 +66,7 @@ async fn keep_record(client: &reqwest::Client, visitors: &RefCell<Visitors>) {
         if path != path_of(now) {
             save(&path, &record);
             path = path_of(now);
-            record = read(path.as_str());
+            record = open_day(&path);
             if let Err(error) = remove_old_days() {
                 tracing::warn!("old records stay: {}", with_causes(&error));
             }
@@ -173,6 +173,22 @@ fn read<T: DeserializeOwned + Default>(path: &str) -> T {
     value.ok().flatten().unwrap_or_default()
 }
 
+/// Returns what a day has recorded so far. An unreadable file is moved aside, because the next
+/// round would replace it.
+fn open_day(path: &Utf8Path) -> Record {
+    let problem = match read_json(path.as_str()) {
+        Ok(record) => return record.unwrap_or_default(),
+        Err(problem) => problem,
+    };
+
+    let aside = path.with_extension(format!("unreadable-{}", clock::now().as_second()));
+    tracing::warn!("{}; moving it to {aside}", problem.error);
+    if let Err(error) = files::rename(path, &aside) {
+        tracing::warn!("it cannot be moved: {}", with_causes(&error));
+    }
+    Record::default()
+}
+
 fn save(path: &Utf8Path, record: &Record) {
     if let Err(error) = files::write(path, format!("{}\n", serde_json::json!(record))) {
         tracing::warn!("the record is not saved: {}", with_causes(&error));
@@ -190,6 +206,22 @@ fn remove_old_days() -> Result<(), HostError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_day_that_cannot_be_read_is_kept() {
+        for text in [r#"{"ran": [[1, "#, r#"{"format_version": 2}"#] {
+            let directory = tempfile::tempdir().unwrap();
+            let directory = Utf8Path::from_path(directory.path()).unwrap();
+            let path = directory.join("2027-01-01.json");
+            files::write(&path, text).unwrap();
+
+            save(&path, &open_day(&path));
+
+            let read = |name: String| files::read_text(&directory.join(name)).unwrap().unwrap();
+            let all: Vec<String> = files::list(directory).unwrap().into_iter().map(read).collect();
+            assert!(all.len() == 2 && all.contains(&text.to_owned()), "{all:?}");
+        }
+    }
 
     #[test]
     fn a_restart_leaves_no_gap_but_a_reboot_and_a_step_of_the_clock_do() {
