@@ -17,6 +17,8 @@ use crate::kubernetes::cluster_prefix;
 pub(super) const INTERFACE: &str = "pods0";
 /// The port of VXLAN. Source: RFC 7348.
 pub(super) const PORT: u16 = 4789;
+/// Above those of all services, so that no packet is taken for an answer that may bypass WireGuard.
+const SOURCE_PORTS: &str = "61000 65000";
 /// Largest packet in bytes: that of the narrowest tunnel, less the 50 of VXLAN.
 pub(super) const MTU: u16 = crate::wireguard::SITE_MTU - 50;
 
@@ -36,7 +38,7 @@ pub(super) fn subnet(node: &Node) -> Prefix {
 pub(super) fn commands(context: &Context<'_>, node: &Node) -> (String, String) {
     let own_gateway = subnet(node).address;
     let mut ip = format!(
-        "link add {INTERFACE} address {} mtu {MTU} type vxlan id 42 dstport {PORT} local {} nolearning\n\
+        "link add {INTERFACE} address {} mtu {MTU} type vxlan id 42 dstport {PORT} srcport {SOURCE_PORTS} local {} nolearning\n\
          link set {INTERFACE} up\naddress add {own_gateway}/32 dev {INTERFACE}\n",
         mac_address(node),
         node.address

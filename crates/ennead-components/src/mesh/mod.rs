@@ -10,7 +10,7 @@ use ennead_model::{ComponentName, Node, Ref, RefKind, components};
 use crate::access::openings;
 use crate::action::{boot_script, run_unless, succeeds, sysctl};
 use crate::render::render;
-use crate::wireguard::{IN_USE, SITE_MTU};
+use crate::wireguard::{IN_USE, SITE_MTU, uses_port};
 use crate::{Component, Context, Declaration};
 
 pub use crate::NoOptions as Options;
@@ -38,6 +38,14 @@ struct Script {
     neighbours: Vec<Ipv4Addr>,
     /// The protocol and the number of each port that bypasses the tunnels.
     direct: BTreeSet<(&'static str, u16)>,
+}
+
+impl Script {
+    /// Returns the direct ports whose answers need a rule. Tunnels send to each other's ports, and
+    /// other programs may get those numbers as their source ports.
+    fn answering(&self) -> Vec<(&'static str, u16)> {
+        self.direct.iter().copied().filter(|(_, port)| !uses_port(*port)).collect()
+    }
 }
 
 fn declare(context: &Context<'_>, node: &Node) -> Declaration {

@@ -103,7 +103,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             unit_off("restic-rest-server.service"),
             unit(SERVER, OnChange::Restart, &watched),
         ],
-        ports: vec![tcp(PORT, peers(&[components::VOLUMES, NAME]), "backups of volumes").direct()],
+        ports: vec![tcp(PORT, peers(&[components::VOLUMES, NAME]), "backups of volumes")],
         health: Some(answers(node)),
         health_deadline_s: HEALTH_DEADLINE_S,
         memory_mib: MEMORY_MIB,

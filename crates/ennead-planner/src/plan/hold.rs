@@ -11,9 +11,17 @@ use std::collections::BTreeSet;
 
 use ennead_components::Component;
 
-use ennead_model::ComponentName;
+use ennead_model::{ComponentName, components};
 
 use super::nodes::{Need, NodesPart};
+
+/// Returns whether the nodes of a platform in use are about to send through tunnels within their
+/// site. One that missed this would come back cut off from its neighbours.
+fn starts_mesh_in_use(part: &NodesPart, component: &ComponentName) -> bool {
+    component == components::MESH
+        && !part.established.contains(components::MESH)
+        && part.established.contains(components::HAPROXY)
+}
 
 /// Removes needs that have to wait, and records their components as held.
 pub(super) fn hold_back(part: &mut NodesPart, components: &[&'static Component]) {
@@ -21,8 +29,8 @@ pub(super) fn hold_back(part: &mut NodesPart, components: &[&'static Component])
     let mut waiting: BTreeSet<&'static ComponentName> = BTreeSet::new();
     for component in components {
         let name = component.name;
-        let silent =
-            part.exclusive.contains(name) && part.unanswered_by_component.contains_key(name);
+        let needs_all = part.exclusive.contains(name) || starts_mesh_in_use(part, name);
+        let silent = needs_all && part.unanswered_by_component.contains_key(name);
         let depends_on_held = component.after.iter().any(|earlier| waiting.contains(earlier));
         if !silent && !depends_on_held {
             continue;
