@@ -77,11 +77,14 @@ pub(super) fn add(checks: &mut Checks) {
     checks.run("every panel of every dashboard has data", |lab| {
         wait_for_a_backup(lab);
         lab.place.put("visits/dashboard.json", DASHBOARD);
-        let _load =
+        let load =
             lab.place.start(&["drill", "load", "/visits", "--rate", "600", "--seconds", "600"]);
         let _cache = lab.place.start(&["redis-cli", "-r", "600", "-i", "1", "get", "something"]);
         lab.with_a_console(|browse| browse("dashboards.mjs", "visits"));
         let fired = alerts_during(lab, || ());
+        // A killed drill would hold unattended updates back for a day.
+        load.interrupt();
+        load.end();
         assert_eq!(fired, BTreeSet::new());
     });
 }

@@ -310,7 +310,7 @@ pub(super) fn restore_without_the_command(lab: &TestLab) {
 }
 
 pub(super) fn stop_a_restore(lab: &TestLab) {
-    let (arguments, client) = hold_a_table(lab, "held");
+    let (arguments, client) = hold_a_table(lab, "stopped");
     let mut command = lab.place.start(&arguments.each_ref().map(String::as_str));
     command.wait_for("copying the rows");
     command.interrupt();
@@ -321,16 +321,16 @@ pub(super) fn stop_a_restore(lab: &TestLab) {
     }
     print!("{}", lab.run("restore --stop").succeeds().err);
 
-    assert_eq!(sql(lab, "held", "SELECT count(*) FROM notes"), "0");
+    assert_eq!(sql(lab, "stopped", "SELECT count(*) FROM notes"), "0");
     assert!(!lab.run("status").out.contains("restore --table"));
     drop(client);
     lab.run("backup remove-copy").succeeds();
 }
 
 pub(super) fn export_to_a_full_disk(lab: &TestLab) {
-    lab.run("database create small").succeeds();
+    lab.run("database create exported").succeeds();
     for command in [
-        &["database", "export", "small"][..],
+        &["database", "export", "exported"][..],
         &["psql", "--", "-c", "SELECT"],
         &["database", "list"],
     ] {

@@ -7,7 +7,6 @@ use serde_json::{Value, json};
 use super::checks::Checks;
 use super::core::sql;
 use super::lab::{TestLab, in_repository, wait_until};
-use super::nine::alerts::install_receiver;
 use super::recover::wait_for_a_backup;
 use super::update::PUBLISH;
 use super::visitor::{Visitor, write_within};
@@ -28,7 +27,9 @@ const BREAK: &str = "nft add table ip harm; nft add chain ip harm in { type filt
 
 pub(super) fn add(checks: &mut Checks) {
     checks.require("a server outside the platform gets the guide's timer", |lab| {
-        install_receiver(lab, MONITOR);
+        // An unattended update needs every public application to answer.
+        lab.place.edit_spec(super::updates::NEVER_DEPLOYED, "");
+        lab.expect_up();
         wait_for_a_backup(lab);
         set_up(lab);
     });

@@ -105,7 +105,8 @@ fn send_with_a_key(lab: &TestLab) {
     lab.on_ok(CONTROL, r"logger ordinary; printf 'MESSAGE=unfit\nPOD=text\n' | logger --journald");
     wait_until("a line arrives", || count("message:ordinary") == 1);
     wait_until("the refused text arrives", || count("message:unfit AND message:refused") == 1);
-    wait_until("`status` warns", || lab.run("status").out.contains("failure store"));
+    let warning = format!("has refused lines of {CONTROL}");
+    wait_until("`status` warns", || lab.run("status").out.contains(&warning));
 }
 
 fn put(path: &str, body: &Value) -> Value {
@@ -177,7 +178,7 @@ fn ask(path: &str, options: &[&str]) -> Value {
 fn wait_until_it_answers(store: &mut Started) {
     wait_until("the store answers", || {
         assert!(store.0.try_wait().unwrap().is_none(), "the store has ended");
-        ask("", &[])["version"].is_object()
+        ask("_cluster/health", &[])["status"].is_string()
     });
 }
 

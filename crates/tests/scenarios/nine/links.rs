@@ -8,11 +8,11 @@ const MARKS: &str = "only-for-tests ada@example.com 'Ada Winter' Called. HTTP/1.
 const OUTPUT: &str = "/run/capture.out";
 
 pub(super) fn expect_nothing_readable(lab: &TestLab) {
-    let spec: toml::Table = lab.place.spec().parse().unwrap();
-    let nodes: Vec<&String> = spec["nodes"].as_table().unwrap().keys().collect();
+    let nodes: Vec<String> = lab.place.servers().into_iter().map(|(_, name, _)| name).collect();
     let script = include_str!("capture.py");
     for node in &nodes {
-        let options = format!("--unit=capture --property=StandardOutput=truncate:{OUTPUT}");
+        let options =
+            format!("--collect --unit=capture --property=StandardOutput=truncate:{OUTPUT}");
         lab.on_ok(node, &format!("cat > /run/capture.py << 'END'\n{script}END"));
         lab.on_ok(node, &format!("systemd-run {options} python3 /run/capture.py {MARKS}"));
         wait_until("the capture runs", || lab.on(node, &format!("grep ready {OUTPUT}")).code == 0);
@@ -26,7 +26,7 @@ pub(super) fn expect_nothing_readable(lab: &TestLab) {
     lab.run("backup create").succeeds();
     lab.run("app restart crm-frontend").succeeds();
 
-    for node in nodes {
+    for node in &nodes {
         let result = lab.on(node, &format!("systemctl stop capture; tail -n 1 {OUTPUT}")).json();
         println!("{node}: {result}");
         assert_eq!(result["seen"], serde_json::json!([]), "{node}");
