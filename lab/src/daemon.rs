@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_hcloud::lab::{AskError, LabClient};
+use ennead_hcloud::lab::{AskError, LabClient, S3_ADDRESS_FILE};
 use ennead_host::clock::wait_until;
 use ennead_host::{Command, Host as _, LocalHost, Run, files};
 use ennead_model::sha256_hex;
@@ -118,13 +118,6 @@ impl Lab {
         config.map(Some).map_err(|error| Cause(format!("{path}: {error}")))
     }
 
-    /// Returns the address of its S3 server; `None` if the lab does not exist, or only simulates
-    /// servers.
-    pub fn s3_address(&self) -> Option<Ipv4Addr> {
-        let config = self.config().ok().flatten().filter(|config| !config.remember_only)?;
-        Prefix::parse(&config.public_prefix).map(services_of)
-    }
-
     /// Creates the lab if it does not exist, and changes its settings for the daemon's next start.
     /// Returns whether anything has changed.
     pub(crate) async fn configure(&self, args: &ServeArgs) -> Result<bool, Cause> {
@@ -162,6 +155,9 @@ impl Lab {
             files::make_private_directory(&self.dir)?;
             files::write(&self.dir.join(MARK), format!("{}\n", self.name))?;
             self.save(&config)?;
+        }
+        if let Some(public) = Prefix::parse(&config.public_prefix).filter(|_| !args.remember_only) {
+            files::write(&self.dir.join(S3_ADDRESS_FILE), services_of(public).to_string())?;
         }
         Ok(has_changed)
     }

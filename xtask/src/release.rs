@@ -87,7 +87,7 @@ fn build() -> anyhow::Result<PathBuf> {
     let dir = here.join("target/packages");
     let mut cargo = crate::cargo();
     cargo.args(["build", "--release", "--locked", "--package", "ennead", "--target-dir"]);
-    run(cargo.arg(&dir).env("RUSTFLAGS", remap.join(" ")))?;
+    run(cargo.arg(&dir).env("RUSTFLAGS", remap.join(" ") + " --cfg ennead_release"))?;
     Ok(dir.join("release/ennead"))
 }
 

@@ -10,7 +10,7 @@ use std::process::Command;
 const WITHOUT_LIMITS: [(&str, &str); 6] = [
     (
         "It is PostgreSQL, or restores it: no limit may kill it.",
-        "postgres/drop-in.conf backup/restore/cluster.rs",
+        "postgres/drop-in.conf ennead-backup/src/restore/cluster.rs",
     ),
     (
         "It serves all applications, so a kill would harm all. Its settings bound its connections \
@@ -21,24 +21,26 @@ const WITHOUT_LIMITS: [(&str, &str); 6] = [
     ),
     (
         "It passes files or lines on, for all applications, in pieces of a fixed size.",
-        "backup/drop-in.conf backup/ennead-backup@.service backup/repository/on_demand.rs
+        "backup/drop-in.conf backup/ennead-backup@.service
+         ennead-backup/src/repository/on_demand.rs
          journal/containers.service journal/sender.service
          registry/drop-in.conf registry/ennead-registry.service",
     ),
     (
         "It runs Kubernetes, which limits each pod.",
-        "kubelet/containerd.conf kubelet/k3s.service kubelet/kube-proxy.service
+        "kubelet/containerd.conf kubelet/k3s.service kubelet/kube-policies.service
+         kubelet/kube-proxy.service
          kubelet/kubelet.service kubernetes/k3s.service kubernetes/kube-apiserver.service
          kubernetes/kube-controller-manager.service kubernetes/kube-scheduler.service",
     ),
     (
         "It only adds to a unit that is defined elsewhere.",
-        "priority.rs metrics/restart.conf volume_backup/sandbox.conf
+        "shared/priority.rs metrics/restart.conf volume_backup/sandbox.conf
          ennead-deploy/src/deploy_keys/gateway.rs",
     ),
     (
         "It handles no data of applications, at most names and counters.",
-        "action.rs backup/ennead-archive-watch.service
+        "shared/action.rs backup/ennead-archive-watch.service
          backup/ennead-backup-keep.service backup/ennead-backup-volume.service
          backup/ennead-copy-end.service base/apply.rs base/ennead-private-address.service
          disks/ennead-disks.service etcd/force-new-cluster.sh etcd/unit.conf

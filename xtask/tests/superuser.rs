@@ -6,9 +6,9 @@ use std::process::Command;
 
 /// The files below `crates/` that may name the `psql` binary, and why that is safe.
 const MAY_START_PSQL: [(&str, &str); 12] = [
+    ("ennead-backup/src/restore/scratch_database.rs", "fixed SQL"),
+    ("ennead-backup/src/restore/copy.rs", "`psql --copy`, in the sandbox"),
     ("ennead-components/src/postgres/client.rs", "fixed SQL, a stand-in, or `psql --superuser`"),
-    ("ennead-components/src/backup/restore/scratch_database.rs", "fixed SQL"),
-    ("ennead-components/src/backup/restore/copy.rs", "`psql --copy`, in the sandbox"),
     ("ennead-components/src/postgres/apply.rs", "tries the login of `app`"),
     ("ennead-components/src/postgres/plan.rs", "installs a faster wrapper"),
     ("ennead-components/src/postgres/templates/end-readers", "fixed SQL"),
@@ -17,7 +17,7 @@ const MAY_START_PSQL: [(&str, &str); 12] = [
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
     ("ennead-platform/src/supabase/project/migrate.rs", "as a stand-in, in the sandbox"),
     ("ennead-transfer/src/import/scratch.rs", "a scratch instance, in the sandbox"),
-    ("ennead/src/commands/new_project/steps.rs", "ennead's own command"),
+    ("ennead-drill/src/drills/new_project/steps.rs", "ennead's own command"),
 ];
 
 /// Returns the path and the code of each file of the product, without comments and tests.
@@ -55,7 +55,6 @@ fn psql_starts_only_where_it_gets_no_value() {
     let starts = |code: &str| {
         // Hints name ennead's own command, and so does its list of commands.
         let code = code.replace("ennead psql", "").replace(r#"&["psql", "database""#, "");
-        let code = code.replace(r#"("database shell", "psql")"#, "");
         // This hint is for any instance, while `ennead psql` opens only the primary.
         let code = code.replace("psql -c 'ALTER SYSTEM RESET", "");
         [r#""psql""#, "/psql", "psql -", r#"psql "$"#].iter().any(|start| code.contains(start))

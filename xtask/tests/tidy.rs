@@ -13,7 +13,14 @@ const FILE_LINES_MAX: usize = 600;
 /// Maximum length of a comment's line. Source: rustfmt.toml.
 const COLUMNS_MAX: usize = 100;
 /// The binary, and the libraries that carry out its commands on the operator's machine.
-const OPERATORS_CRATES: [&str; 4] = ["ennead", "ennead-deploy", "ennead-drill", "ennead-platform"];
+const OPERATORS_CRATES: [&str; 6] = [
+    "ennead",
+    "ennead-access",
+    "ennead-deploy",
+    "ennead-drill",
+    "ennead-platform",
+    "ennead-reports",
+];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap().to_owned()
@@ -63,7 +70,7 @@ fn every_component_has_the_same_shape() {
     let list = std::fs::read_to_string(dir.join("lib.rs")).unwrap();
     for entry in std::fs::read_dir(&dir).unwrap() {
         let path = entry.unwrap().path();
-        if !path.is_dir() {
+        if !path.is_dir() || path.ends_with("shared") {
             continue;
         }
         let name = path.file_name().unwrap().to_str().unwrap();
@@ -144,15 +151,10 @@ fn no_error_is_dropped_in_disguise() {
     }
 }
 
-/// `console` is a command too, and `one_off` passes on an application's output.
+/// `one_off` passes on an application's output.
 #[test]
 fn only_commands_print_results() {
-    let commands = [
-        "ennead/src/commands",
-        "ennead/src/output.rs",
-        "ennead/src/console/mod.rs",
-        "ennead-deploy/src/one_off.rs",
-    ];
+    let commands = ["ennead/src/commands", "ennead/src/output.rs", "ennead-deploy/src/one_off.rs"];
     let may_print = commands.map(|name| root().join("crates").join(name));
 
     for path in files("crates", "rs") {
@@ -263,7 +265,7 @@ fn assert_no_circle(source: &str) {
     assert!(uses.is_empty(), "{uses:#?}");
 }
 
-/// In `ennead-components`, directories are components, and the files beside them are shared parts.
+/// In `ennead-components`, every directory but `shared` is a component.
 /// If those used a component, every component would depend on it, and on all that it uses.
 #[test]
 fn shared_parts_know_no_component() {
@@ -273,7 +275,7 @@ fn shared_parts_know_no_component() {
     let source = root().join("crates/ennead-components/src");
     let lib = std::fs::read_to_string(source.join("lib.rs")).unwrap();
     let exports: Vec<Vec<&str>> = lib.split("pub use ").skip(1).flat_map(paths).collect();
-    let is_component = |name: &str| source.join(name).is_dir();
+    let is_component = |name: &str| name != "shared" && source.join(name).is_dir();
 
     for file in files("crates/ennead-components/src", "rs") {
         let name = file.strip_prefix(&source).unwrap().to_str().unwrap().trim_end_matches(".rs");
@@ -282,7 +284,7 @@ fn shared_parts_know_no_component() {
         }
         let text = std::fs::read_to_string(&file).unwrap();
         let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap();
-        let is_shared = !name.contains('/');
+        let is_shared = name.starts_with("shared/");
 
         // A shared part also reaches a component as its sibling, and through its options.
         let starts = if is_shared { &["crate::", "super::", "options."][..] } else { &["crate::"] };
@@ -306,10 +308,9 @@ const OFFERED: &[(&str, &str)] = &[
     ("disks", "HELPER_PORT data_stays database_volume database_volume_name encrypts_nothing \
                key_generation volume_id"),
     ("etcd", "DATABASE KUBERNETES KUBERNETES_COMPONENT Options client client_urls"),
-    ("postgres", "APP APP_SECRET BACKUP COUNTED_PORT Limits OWN_FUNCTIONS_ONLY Options PATRONI \
-                  PLATFORM POOLER PORT REST_PORT SOCKET_DIRECTORY Shares TUNNEL_PORT USER \
-                  WalLimits add_software confined confined_with data_directory query query_in \
-                  request shares"),
+    ("postgres", "APP APP_SECRET BACKUP COUNTED_PORT Limits PATRONI PLATFORM POOLER PORT \
+                  REST_PORT SOCKET_DIRECTORY Shares TUNNEL_PORT USER WalLimits add_software \
+                  data_directory request shares"),
     ("pgbouncer", "Renewal memory_mib"),
     ("haproxy", "CUT_SESSIONS DIRECT_PORT PAUSE_CHECKS PODS_PATH PUBLIC_PATH PUBLIC_SOCKET \
                  PUBLIC_UNIT READ_PORT SOCKET STEER_READS WRITE_PORT \

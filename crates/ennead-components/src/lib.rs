@@ -6,26 +6,17 @@
 //! line in [`components!`] below, and its name in [`ennead_model::components`]; no other code has
 //! to change. `docs/design.md` says what each component must provide.
 //!
-//! The other files in this directory are shared parts: components use them, and they import no
+//! `shared/` has the parts that components use, and they import no
 //! component. Only [`orders`] is above the components. Components use each other in one direction,
 //! and only through the items that `xtask/tests/tidy.rs` lists.
 
-pub mod access;
 #[cfg(test)]
 mod access_tests;
-mod action;
-pub mod artifact;
 pub mod backup;
 pub mod base;
-pub mod bucket;
-pub mod bypass;
 pub mod cache_proxy;
-mod cloud_token;
-pub mod component;
-mod component_action;
 #[cfg(test)]
 mod component_action_tests;
-pub mod declaration;
 pub mod disks;
 pub mod elasticsearch;
 pub mod etcd;
@@ -39,38 +30,31 @@ pub mod keepalived;
 pub mod kubelet;
 pub mod kubernetes;
 pub mod kubernetes_etcd;
-pub mod leaf;
-mod limits;
-pub mod liveness;
 pub mod logs;
-mod memory;
 pub mod mesh;
 pub mod metrics;
-mod monitoring;
-mod notice;
 pub mod orders;
 pub mod pgbouncer;
 pub mod pooler;
-mod pooling;
 pub mod postgres;
-mod priority;
-pub mod processes;
 pub mod prometheus;
 pub mod registry;
-mod render;
-pub mod scripts;
-mod secret;
-pub mod stall;
-pub mod status;
-pub mod supabase;
-mod system_disk;
+mod shared;
 pub mod tang;
 pub mod valkey;
 pub mod volume_backup;
 pub mod volumes;
 pub mod vpn;
-pub mod wal_archive;
 pub mod wireguard;
+
+pub use shared::{
+    access, artifact, bucket, bypass, component, declaration, leaf, limits, liveness, processes,
+    scripts, stall, status, supabase, wal_archive,
+};
+use shared::{
+    action, cloud_token, component_action, memory, monitoring, notice, pooling, priority, render,
+    secret, system_disk,
+};
 
 pub use cloud_token::holds_token;
 pub use component::{Component, ComponentError, Context};

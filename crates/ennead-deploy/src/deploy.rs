@@ -157,7 +157,7 @@ pub(super) fn variables(
     deployed: &Values,
 ) -> Result<(Values, Values), CommandError> {
     let context = session.spec().context();
-    let kept = |name: &str| deployed.get(&variables::key(deployed, name)).cloned();
+    let kept = |name: &str| deployed.get(&crate::replaced_variables::key(deployed, name)).cloned();
 
     let mut secrets = Values::new();
     for name in &app.secrets {
@@ -178,7 +178,7 @@ pub(super) fn variables(
     let mut resolved = secrets.clone();
     resolved.extend(app.port.map(|port| (variables::PORT.to_owned(), port.to_string())));
     let mut environment = resolved.clone();
-    variables::keep_replaced(app, &mut secrets);
+    crate::replaced_variables::keep_replaced(app, &mut secrets);
     for (name, value) in &app.environment {
         let expanded = expand(session, value, &resolved)
             .or_else(|error| deployed.get(name).cloned().ok_or(error))?;

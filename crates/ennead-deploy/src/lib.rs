@@ -43,6 +43,7 @@ mod prune;
 pub mod registries;
 pub mod release;
 pub mod renew_secrets;
+mod replaced_variables;
 mod rollout;
 pub mod routes;
 mod secrets;
@@ -75,4 +76,4 @@ pub fn find<'s>(spec: &'s Spec, name: &AppName) -> Result<&'s App, CommandError>
 }
 
 pub use buildah::remove_caches;
-pub use ennead_components::kubernetes::objects;
+pub use ennead_kubernetes::objects;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use ennead_components::kubernetes::apps::Origin;
-use ennead_components::kubernetes::objects::timestamp;
+use ennead_kubernetes::objects::timestamp;
 use ennead_model::App;
 use ennead_platform::session::Session;
 use ennead_spec::Spec;

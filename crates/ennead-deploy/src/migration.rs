@@ -10,8 +10,8 @@ use std::sync::OnceLock;
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps;
-use ennead_components::kubernetes::objects::annotate;
 use ennead_host::{Agent, clock, one_line};
+use ennead_kubernetes::objects::annotate;
 use ennead_model::{App, AppName, sha256_hex};
 use ennead_node::migration::{Contents, Request, Task};
 use ennead_platform::progress::{say_with_time, tell_while};

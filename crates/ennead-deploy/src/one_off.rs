@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::run_prefix;
 use ennead_components::kubernetes::{kubectl, shell};
 use ennead_host::{Command, clock};
+use ennead_kubernetes::api::Write;
 use ennead_model::{AppName, PersonName, sha256_hex};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;

@@ -4,10 +4,10 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use ennead_components::kubernetes::PUSHER;
-use ennead_components::kubernetes::api::Selector;
 use ennead_components::leaf::CA_PATH;
 use ennead_components::registry::{self, IN_USE_REPOSITORY, IN_USE_TYPE, PORT};
 use ennead_host::{Command, Host, clock};
+use ennead_kubernetes::api::Selector;
 use ennead_model::{App, AppName, Node};
 use ennead_platform::progress::{say_with_time, tell_while};
 use ennead_platform::session::Session;

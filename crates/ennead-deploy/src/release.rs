@@ -1,9 +1,9 @@
 //! Replaces the running version of an application: migrates, starts the new one, and rolls back if
 //! it fails.
 
-use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::Origin;
-use ennead_components::kubernetes::objects::annotate;
+use ennead_kubernetes::api::Write;
+use ennead_kubernetes::objects::annotate;
 use ennead_model::sha256_hex;
 use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;

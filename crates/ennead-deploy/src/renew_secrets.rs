@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use ennead_components::kubernetes;
-use ennead_components::kubernetes::slow_stops::{self, Hurry};
 use ennead_components::leaf::CA_PATH;
 use ennead_components::supabase::REST;
 use ennead_host::Host;
 use ennead_host::clock::{pause_for, wait_sparingly};
+use ennead_kubernetes::slow_stops::{self, Hurry};
 use ennead_model::{App, AppName};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::session::Session;

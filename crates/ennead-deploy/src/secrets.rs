@@ -5,10 +5,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::database_tls::SWITCHES;
-use ennead_components::kubernetes::variables::COPY_PREFIX;
 use ennead_components::leaf::CA_PATH;
+use ennead_kubernetes::api::Write;
 use ennead_model::{App, AppName, sha256_hex};
 use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
@@ -20,6 +19,7 @@ use super::cluster::Cluster;
 use super::objects::prelude::*;
 use super::objects::{Kind, Objects, Template};
 use super::settings::Settings;
+use crate::replaced_variables::COPY_PREFIX;
 
 /// The length of the digest at the end of a Secret's name.
 const DIGITS: usize = 16;

@@ -7,7 +7,6 @@ use std::time::Duration;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ennead_components::kubernetes::apps::{self, DIRECT_URL, Origin};
-use ennead_components::kubernetes::variables::keep_replaced;
 use ennead_host::fake::{Ran, output};
 use ennead_host::{FakeHost, Output};
 use ennead_model::{App, Fingerprints, Inventory, Node, RunningApp, Step, components};
@@ -26,6 +25,7 @@ use super::release::{IfUnchanged, roll_out};
 use super::rollout::{Rollout, of_deployment, of_job};
 use super::settings::Settings;
 use super::waves::Waves;
+use crate::replaced_variables::keep_replaced;
 
 pub(super) fn spec(settings: &str) -> Spec {
     crate::testing::spec(&format!(

@@ -19,6 +19,8 @@ pub const ROOT: &str = "/_lab";
 pub const CACHE: &str = "/var/cache/ennead";
 /// Root's directory for artifacts: software that Debian does not package.
 pub const ARTIFACT_CACHE: &str = "/var/cache/ennead/artifacts";
+/// The file in a lab's directory with the address of its S3 server, if it has real servers.
+pub const S3_ADDRESS_FILE: &str = "s3-address";
 /// The variable with which an account names its artifacts when it runs the lab through sudo.
 pub const CALLERS_ARTIFACTS: &str = "ENNEAD_LAB_ARTIFACTS";
 

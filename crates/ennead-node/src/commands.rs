@@ -87,7 +87,7 @@ pub async fn metrics_of(name: &str) -> Result<String, CommandError> {
     let Some(component) = ennead_components::find(name) else {
         return Err(CommandError::Observe { why: format!("there is no component {name}") });
     };
-    match component.observe(&this_node().0).await {
+    match crate::components::observe(component, &this_node().0).await {
         Ok(observed) => Ok(observed.metrics.to_string()),
         Err(error) => Err(CommandError::Observe { why: ennead_host::with_causes(&error) }),
     }

@@ -1,5 +1,5 @@
 //! What runs on a node: apply, confirm, observe, test, reach, audit, disks, volumes, tunnel, guard,
-//! entry, restore, and the client of drills.
+//! entry, and the client of drills.
 //!
 //! To carry out an order, the operator's machine starts `ennead` on the node over SSH. That process
 //! reads the order as JSON and writes a report. It makes no choices, because an order is complete.
@@ -31,6 +31,7 @@ pub mod bypass;
 mod changes;
 #[cfg(target_os = "linux")]
 pub mod commands;
+pub mod components;
 #[cfg(target_os = "linux")]
 pub mod condition;
 #[cfg(target_os = "linux")]
@@ -55,8 +56,6 @@ pub mod liveness;
 pub mod migration;
 #[cfg(target_os = "linux")]
 pub mod observe;
-#[cfg(target_os = "linux")]
-pub mod partial_restore;
 #[cfg(target_os = "linux")]
 pub mod pools;
 #[cfg(target_os = "linux")]

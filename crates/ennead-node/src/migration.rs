@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ennead_components::backup::restore::partial::MARK;
+use ennead_backup::partial::MARK;
 use ennead_components::leaf::CA_PATH;
 use ennead_database::superuser::MIGRATED;
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};

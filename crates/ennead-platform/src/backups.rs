@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use ennead_backup::repository::contents::{self, Backup, Contents};
+use ennead_backup::repository::protected_snapshots::kept_states;
+use ennead_backup::repository::{on_demand, run_backup};
+use ennead_backup::restore::restore_test::{Proof, last_proof};
+use ennead_backup::wal::archive::Gap;
 use ennead_components::ComponentError;
-use ennead_components::backup::repository::contents::{self, Backup, Contents};
-use ennead_components::backup::repository::protected_snapshots::kept_states;
-use ennead_components::backup::repository::{on_demand, run_backup};
-use ennead_components::backup::restore::restore_test::{Proof, last_proof};
-use ennead_components::backup::wal::archive::Gap;
 use ennead_components::backup::{self, Repository, Store};
 use ennead_executor::nodes::NodePool;
 use ennead_host::HostError;

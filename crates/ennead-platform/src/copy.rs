@@ -1,6 +1,6 @@
 //! The separate copy of the database that `ennead restore --into-copy` makes.
 
-use ennead_components::backup::restore::copy::Copy;
+use ennead_backup::restore::copy::Copy;
 use ennead_model::NodeName;
 use ennead_terminal::error::CommandError;
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use ennead_components::backup::restore::copy::Copy;
+use ennead_backup::restore::copy::Copy;
 use ennead_components::kubernetes::apps::{login_role, migration_role};
-use ennead_components::postgres::{Late, collation};
-use ennead_components::{postgres, supabase};
+use ennead_components::postgres::{self, Late, collation};
+use ennead_components::supabase;
 use ennead_database::superuser::{
     Application, Extension, OldPassword, Request, Shares, TypedRequest,
 };

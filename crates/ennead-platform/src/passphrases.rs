@@ -1,6 +1,6 @@
 //! Forgets earlier passphrases of backups, once no repository needs them.
 
-use ennead_components::backup::repository::generations::oldest_in_use;
+use ennead_backup::repository::generations::oldest_in_use;
 use ennead_components::backup::{Passphrase, repositories};
 use ennead_components::volume_backup::{self, PASSPHRASE_PATH};
 use ennead_host::{Host as _, clock};

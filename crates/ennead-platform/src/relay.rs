@@ -1,12 +1,12 @@
 //! Sessions in a database on a node, over SSH and with the rights of a role there.
 
+use ennead_backup::partial::sandbox as partial_restore;
 use ennead_database::{Connection, Identifier};
 use ennead_host::Command;
 use ennead_host::ssh::Conversation;
 use ennead_model::NodeName;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
-use ennead_transfer::partial_restore;
 
 use crate::session::Session;
 

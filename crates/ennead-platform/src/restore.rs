@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::backup::restore::cluster::{Restore, goal, in_use, report};
-use ennead_components::backup::wal::archive::Target;
+use ennead_backup::restore::cluster::{ClusterRestore, in_use, report};
+use ennead_components::backup::arguments::{Restore, Target, goal};
 use ennead_components::kubernetes::apps::database_secret;
 use ennead_database::superuser::{OldPassword, Request};
 use ennead_model::{Plan, Step, components};
@@ -57,7 +57,7 @@ async fn require_empty(session: &Session, plan: &Plan) -> Result<(), CommandErro
     }
 
     let context = session.spec().context();
-    let restore = Restore::of(&context, None);
+    let restore = ClusterRestore::from(Restore::of(&context, None));
     let has_survivor = tell_while("reading the lists of backups", restore.has_survivor(&host));
     if !Box::pin(has_survivor).await.or_exit(Exit::ApplyFailed)? {
         let message = "no backup survived; the platform runs with an empty database";

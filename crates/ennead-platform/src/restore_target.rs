@@ -1,7 +1,8 @@
 //! Finds the point in the backups to which a restore returns.
 
-use ennead_components::backup::restore::cluster::archive_last_changes;
-use ennead_components::backup::wal::archive::{Target, Timelines};
+use ennead_backup::restore::cluster::archive_last_changes;
+use ennead_backup::wal::archive::Timelines;
+use ennead_components::backup::arguments::Target;
 use ennead_model::components;
 use ennead_terminal::error::{CommandError, chain};
 use ennead_terminal::ui;

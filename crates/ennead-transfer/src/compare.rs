@@ -34,7 +34,7 @@ pub(crate) const RESULT_SETTINGS: [&str; 21] = [
     "xmloption",
 ];
 
-pub(crate) const ROWS: &str = "rows of";
+pub const ROWS: &str = "rows of";
 const VIEW_ROWS: &str = "rows of the view";
 const NEXT_VALUE: &str = "next value of";
 const ROLE_SETTINGS: &str = "settings of the role";
@@ -52,8 +52,8 @@ const UNFIXABLE: [&str; 7] = [
 
 /// One fact about a database. `describe-schema.sql` says more.
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub(crate) struct Entry {
-    pub(crate) kind: String,
+pub struct Entry {
+    pub kind: String,
     name: String,
     definition: Option<String>,
     query: Option<String>,
@@ -75,15 +75,15 @@ pub(crate) struct Setting {
 }
 
 /// A database to describe.
-pub(crate) struct Side<'a> {
-    pub(crate) session: &'a Connection,
+pub struct Side<'a> {
+    pub session: &'a Connection,
     /// The database's name on the platform.
-    pub(crate) database: &'a str,
+    pub database: &'a str,
     /// The application's role on this side; empty for the database's owner.
-    pub(crate) app_role: &'a str,
-    pub(crate) publication: &'a Identifier,
+    pub app_role: &'a str,
+    pub publication: &'a Identifier,
     /// Whether the import's source is a server, and not a dump.
-    pub(crate) is_server: bool,
+    pub is_server: bool,
 }
 
 impl Side<'_> {
@@ -95,7 +95,7 @@ impl Side<'_> {
     }
 
     /// Describes the objects of the schema, the settings, and the jobs of `pg_cron`.
-    pub(crate) async fn schema(&self) -> Result<Vec<Entry>, Error> {
+    pub async fn schema(&self) -> Result<Vec<Entry>, Error> {
         let session = self.session;
         let parameters = [self.database, self.app_role, self.publication.as_str()];
         let mut entries: Vec<Entry> =
@@ -127,7 +127,7 @@ impl Side<'_> {
 }
 
 /// Describes the next value of each sequence.
-pub(crate) async fn sequences(session: &Connection) -> Result<Vec<Entry>, Error> {
+pub async fn sequences(session: &Connection) -> Result<Vec<Entry>, Error> {
     let mut entries = Vec::new();
     for sequence in relations(session).await?.iter().filter(|it| it.kind == Kind::Sequence) {
         entries.push(Entry::new(NEXT_VALUE, sequence, Some(sequence.next_value(session).await?)));
@@ -137,7 +137,7 @@ pub(crate) async fn sequences(session: &Connection) -> Result<Vec<Entry>, Error>
 
 /// How closely rows are compared.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Depth {
+pub enum Depth {
     Digests,
     /// Only row counts. Partitions are counted together, because a dump may load them through their
     /// parent table.
@@ -156,7 +156,7 @@ pub(crate) async fn rows(session: &Connection, depth: Depth) -> Result<Vec<Entry
 }
 
 /// Describes the rows of a relation; `None` if they are not compared.
-pub(crate) async fn rows_of(
+pub async fn rows_of(
     session: &Connection,
     relation: &Relation,
     depth: Depth,
@@ -178,7 +178,7 @@ pub(crate) async fn rows_of(
     Ok(Some(Entry::new(kind, relation, Some(definition))))
 }
 
-pub(crate) async fn large_objects(session: &Connection, depth: Depth) -> Result<Entry, Error> {
+pub async fn large_objects(session: &Connection, depth: Depth) -> Result<Entry, Error> {
     let digests = (depth == Depth::Digests).to_string();
     let summary = session.value(include_str!("sql/large-objects.sql"), &[&digests]).await?;
     Ok(Entry::new("contents of", "the large objects", Some(summary)))
@@ -186,9 +186,9 @@ pub(crate) async fn large_objects(session: &Connection, depth: Depth) -> Result<
 
 /// How the copy differs from its source in one entry.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct Difference {
-    pub(crate) kind: String,
-    pub(crate) name: String,
+pub struct Difference {
+    pub kind: String,
+    pub name: String,
     is_extra: bool,
     is_missing: bool,
     /// The first word of each definition.
@@ -210,7 +210,7 @@ impl Difference {
     }
 
     /// Returns whether this difference is expected: it is shown, but does not count.
-    pub(crate) fn is_intended(&self) -> bool {
+    pub fn is_intended(&self) -> bool {
         [ROLE_SETTINGS, VIEW_ROWS].contains(&self.kind.as_str())
     }
 
@@ -244,7 +244,7 @@ impl fmt::Display for Difference {
 }
 
 /// Compares two descriptions in the target, which can tell whether two texts are the same query.
-pub(crate) async fn differences(
+pub async fn differences(
     target: &Connection,
     expected: &[Entry],
     found: &[Entry],

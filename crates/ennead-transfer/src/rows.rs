@@ -11,7 +11,7 @@ use serde::Deserialize;
 
 /// What a relation is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-pub(crate) enum Kind {
+pub enum Kind {
     #[serde(rename = "r")]
     Table,
     #[serde(rename = "p")]
@@ -24,32 +24,32 @@ pub(crate) enum Kind {
 
 /// A table, materialized view or sequence. `relations.sql` says which there are.
 #[derive(Debug, Clone, Deserialize)]
-pub(crate) struct Relation {
-    pub(crate) oid: u32,
-    pub(crate) schema: RawName,
-    pub(crate) name: RawName,
+pub struct Relation {
+    pub oid: u32,
+    pub schema: RawName,
+    pub name: RawName,
     /// The name as PostgreSQL prints it, for people.
-    pub(crate) shown: String,
-    pub(crate) kind: Kind,
+    pub shown: String,
+    pub kind: Kind,
     /// Sorted by name, because a restore may put inherited columns in another order.
-    pub(crate) columns: Vec<RawName>,
+    pub columns: Vec<RawName>,
     /// Those of `columns` that are computed from the others.
-    pub(crate) generated: Vec<RawName>,
+    pub generated: Vec<RawName>,
     /// The table at the top, if it is a partition.
-    pub(crate) root: Option<String>,
-    pub(crate) is_logged: bool,
-    pub(crate) is_populated: bool,
-    pub(crate) forces_policies: bool,
+    pub root: Option<String>,
+    pub is_logged: bool,
+    pub is_populated: bool,
+    pub forces_policies: bool,
     /// For an extension's table: the `WHERE` clause, possibly empty, that selects the rows which
     /// users have added.
-    pub(crate) of_users: Option<Generated>,
+    pub of_users: Option<Generated>,
 }
 
 /// The number of some rows, and a digest that depends on neither their order nor their encoding.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 pub(crate) struct Summary {
-    pub(crate) count: u64,
-    pub(crate) digest: Option<String>,
+    pub count: u64,
+    pub digest: Option<String>,
 }
 
 /// The summaries of a table's rows, split into 4096 parts by the rows' digests. Changing a row
@@ -57,13 +57,13 @@ pub(crate) struct Summary {
 pub(crate) type Parts = BTreeMap<String, Summary>;
 
 /// Lists a database's relations, in the order in which they were created.
-pub(crate) async fn relations(session: &Connection) -> Result<Vec<Relation>, Error> {
+pub async fn relations(session: &Connection) -> Result<Vec<Relation>, Error> {
     session.rows(include_str!("sql/relations.sql"), &[]).await
 }
 
 /// Fills the materialized views that are empty, and names those for which that fails. The session
 /// has the application's settings afterwards.
-pub(crate) async fn fill_views(session: &Connection) -> Result<Vec<Text>, Error> {
+pub async fn fill_views(session: &Connection) -> Result<Vec<Text>, Error> {
     session.run("SET client_min_messages = error; ANALYZE").await?;
     let mut views = relations(session).await?;
     views.retain(|it| it.kind == Kind::MaterializedView && !it.is_populated);
@@ -84,27 +84,27 @@ pub(crate) async fn fill_views(session: &Connection) -> Result<Vec<Text>, Error>
 
 impl Relation {
     /// Returns whether logical replication copies its rows.
-    pub(crate) fn can_be_followed(&self) -> bool {
+    pub fn can_be_followed(&self) -> bool {
         self.kind == Kind::Table && self.is_logged && self.of_users.is_none()
     }
 
     /// Returns its name in SQL.
-    pub(crate) fn path(&self) -> Sql {
+    pub fn path(&self) -> Sql {
         sql!("{}.{}", self.schema, self.name)
     }
 
-    pub(crate) fn is_unlogged_table(&self) -> bool {
+    pub fn is_unlogged_table(&self) -> bool {
         self.kind == Kind::Table && !self.is_logged
     }
 
     /// Returns its name in SQL, for its rows and those of partitions, but not of tables that
     /// inherit.
-    pub(crate) fn with_partitions(&self) -> Sql {
+    pub fn with_partitions(&self) -> Sql {
         if self.kind == Kind::Table { sql!("ONLY {}", self.path()) } else { self.path() }
     }
 
     /// Returns the columns that can be written.
-    pub(crate) fn stored_columns(&self) -> Vec<RawName> {
+    pub fn stored_columns(&self) -> Vec<RawName> {
         self.columns.iter().filter(|column| !self.generated.contains(column)).cloned().collect()
     }
 
@@ -118,7 +118,7 @@ impl Relation {
     }
 
     /// Counts the rows, with those of partitions.
-    pub(crate) async fn count(&self, session: &Connection) -> Result<u64, Error> {
+    pub async fn count(&self, session: &Connection) -> Result<u64, Error> {
         let condition = self.of_users.as_ref().map_or_else(|| "".into(), |it| sql!("{}", it));
         let count = sql!("SELECT count(*) FROM {} {}", self.with_partitions(), condition);
         session.value(count, &[]).await.map_err(|error| error.context(self))
@@ -141,11 +141,7 @@ impl Relation {
 
     /// Replaces the target's rows with those of the source, within their transactions, and
     /// compares them. Returns their number.
-    pub(crate) async fn copy(
-        &self,
-        source: &Connection,
-        target: &Connection,
-    ) -> Result<u64, Error> {
+    pub async fn copy(&self, source: &Connection, target: &Connection) -> Result<u64, Error> {
         let copy = async {
             // COPY refuses tables to which policies apply.
             if self.forces_policies {
@@ -163,7 +159,7 @@ impl Relation {
     }
 
     /// Copies the source's rows into the target's table.
-    pub(crate) async fn send(&self, source: &Connection, target: &Connection) -> Result<(), Error> {
+    pub async fn send(&self, source: &Connection, target: &Connection) -> Result<(), Error> {
         let columns = self.stored_columns();
         let list = if columns.is_empty() { "".into() } else { sql!("({})", columns) };
         let read = sql!("COPY (SELECT {} FROM {}) TO STDOUT", columns, self.with_partitions());
@@ -179,11 +175,7 @@ impl Relation {
     }
 
     /// Copies the source's rows into the target's empty table, and compares them.
-    pub(crate) async fn fill(
-        &self,
-        source: &Connection,
-        target: &Connection,
-    ) -> Result<u64, Error> {
+    pub async fn fill(&self, source: &Connection, target: &Connection) -> Result<u64, Error> {
         self.send(source, target).await?;
 
         let (there, here) = try_join(self.summary(source), self.summary(target)).await?;
@@ -197,7 +189,7 @@ impl Relation {
     }
 
     /// Returns the next value of a sequence, as a number of any size.
-    pub(crate) async fn next_value(&self, session: &Connection) -> Result<String, Error> {
+    pub async fn next_value(&self, session: &Connection) -> Result<String, Error> {
         let query = sql!(
             "SELECT (last_value::numeric + is_called::int * seqincrement)::text
              FROM {} own JOIN pg_sequence ON seqrelid = own.tableoid",
@@ -207,11 +199,7 @@ impl Relation {
     }
 
     /// Gives a sequence the value that it has in the source. A rollback does not undo this.
-    pub(crate) async fn copy_value(
-        &self,
-        source: &Connection,
-        target: &Connection,
-    ) -> Result<(), Error> {
+    pub async fn copy_value(&self, source: &Connection, target: &Connection) -> Result<(), Error> {
         let read = sql!("SELECT json_build_array(last_value, is_called) FROM {}", self.path());
         let (last, is_called): (i64, bool) = source.value(read, &[]).await?;
 

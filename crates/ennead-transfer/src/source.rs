@@ -210,7 +210,7 @@ impl Source {
             opened => opened?,
         };
 
-        session.run(include_str!("sql/session.sql")).await?;
+        session.run(crate::SESSION_SETTINGS).await?;
         Ok(session)
     }
 

@@ -4,13 +4,11 @@ use std::num::NonZeroU32;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
-use hmac::{Hmac, KeyInit as _, Mac as _};
 use rand::RngExt as _;
 use ring::digest::{SHA256, SHA256_OUTPUT_LEN, digest};
 use ring::hmac::{HMAC_SHA256, Key, sign};
 use ring::pbkdf2::{self, PBKDF2_HMAC_SHA256};
 use serde_json::{Value, json};
-use sha2::Sha256;
 use ssh_key::private::{Ed25519Keypair, KeypairData};
 use ssh_key::{LineEnding, PrivateKey};
 
@@ -40,13 +38,11 @@ pub fn random_password() -> String {
 }
 
 /// Creates a JSON Web Token, signed with HS256.
-pub(super) fn web_token(claims: &Value, secret: &str) -> Option<String> {
+pub(super) fn web_token(claims: &Value, secret: &str) -> String {
     let parts = [json!({ "alg": "HS256", "typ": "JWT" }).to_string(), claims.to_string()];
     let text = parts.map(|part| URL_SAFE_NO_PAD.encode(part)).join(".");
-    let mut signature = Hmac::<Sha256>::new_from_slice(secret.as_bytes()).ok()?;
-    signature.update(text.as_bytes());
-    let signature = URL_SAFE_NO_PAD.encode(signature.finalize().into_bytes());
-    Some(format!("{text}.{signature}"))
+    let signature = sign(&Key::new(HMAC_SHA256, secret.as_bytes()), text.as_bytes());
+    format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature))
 }
 
 /// Returns what a server stores to check a password with SCRAM-SHA-256, in PostgreSQL's format. The

@@ -61,7 +61,7 @@ impl Vault {
         let secret = self.secrets.get(JWT_SECRET)?.value.expose();
         if KEY_ROLES.contains(&name) {
             let claims = json!({ "exp": NEVER, "iat": 0, "iss": "supabase", "role": name });
-            return web_token(&claims, secret);
+            return Some(web_token(&claims, secret));
         }
 
         let password = self.secrets.get(SIGNING_KEY)?;

@@ -1,21 +1,12 @@
 //! The command line of ennead: reads arguments, calls the libraries, prints, chooses the exit code.
 
-mod availability;
 mod cli;
 mod commands;
-mod console;
-mod events;
-mod lockout;
 mod output;
-mod people;
 mod prerequisites;
-mod profile;
-mod queries;
 #[cfg(test)]
 mod reference;
 mod release_age;
-#[cfg(test)]
-mod testing;
 mod unattended;
 
 use std::io::IsTerminal as _;
@@ -148,7 +139,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Status(args) => commands::status::run(&global, &args).await?,
         Command::Alerts(args) => commands::alerts::run(&global, &args).await?,
         Command::Diagnose => commands::diagnose::run(&global).await?,
-        Command::Console(args) => Box::pin(console::run(&global, &args)).await?,
+        Command::Console(args) => Box::pin(commands::console::run(&global, &args)).await?,
         Command::Ssh(args) => return commands::ssh::run(&global, &args).await,
         Command::Kubectl(args) => return commands::kubernetes::run(&global, &args).await,
         Command::Deploy(args) => commands::deploy::run(&global, &args).await?,
@@ -266,7 +257,7 @@ async fn replace(global: &Global, args: &ReplaceArgs) -> Result<Exit, CommandErr
 fn start_log(verbose: u8, is_daemon: bool) {
     let level = match verbose {
         // The journal shows what daemons do.
-        0 if is_daemon => "ennead_node=info,ennead_supabase=info,warn",
+        0 if is_daemon => "ennead_node=info,ennead_backup::partial=info,ennead_supabase=info,warn",
         0 => "warn",
         1 => "ennead=info,ennead_executor=info,ennead_lab=info,warn",
         _ => "debug",

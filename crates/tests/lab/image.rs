@@ -105,7 +105,7 @@ fn no_function_of_an_owner_runs_with_more_rights() {
 #[test]
 fn heavy_queries_and_blockers_are_found_and_no_value_becomes_a_metric() {
     let exporter = "../ennead-components/src/postgres/templates/exporter.yml";
-    run_in_image("queries.py", &["../ennead/src/queries.sql", exporter]);
+    run_in_image("queries.py", &["../ennead-reports/src/queries.sql", exporter]);
 }
 
 #[test]

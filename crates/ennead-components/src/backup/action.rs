@@ -4,12 +4,8 @@ use ennead_model::{ComponentName, Risk};
 use serde::{Deserialize, Serialize};
 
 use super::NAME;
-use super::repository::disk_or_bucket::Store;
-use super::repository::protected_snapshots::Keep;
-use super::restore::cluster::Restore;
-use super::restore::restore_test::Prove;
-use super::wal::archive_lag::Watch;
-use super::wal::former_primary::Rescue;
+use super::arguments::{Keep, Prove, Rescue, Restore, Watch};
+use super::disk_or_bucket::Store;
 use crate::{COPY_DEADLINE_S, ComponentAction};
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use ennead_model::{Bucket, Finding, components};
 
-use super::NAME;
 use super::plan::volumes;
-use super::restore::test_nodes;
+use super::{NAME, test_nodes};
 use crate::Context;
 use crate::wal_archive::repository_nodes;
 

@@ -4,18 +4,16 @@ use askama::Template;
 use ennead_database::superuser::DROP_QUEUE;
 use ennead_model::{Condition, Node, NodeAction, OnChange, Ref, RefKind, Volume};
 
-use super::action::Action;
-use super::observe::{DUTIES_PATH, Duties};
-use super::pgbackrest::{COPY_CONFIG_PATH, SPOOL_DIRECTORY};
-use super::repository::disk_or_bucket::Store;
-use super::repository::generations::PASSPHRASES_PATH;
-use super::repository::placement::{REPOSITORY_DIRECTORY, Repository, repositories};
-use super::repository::schedule::{add_keeping, add_schedule, bucket_timers, hour};
-use super::repository::throttle::{Processes, sources};
-use super::restore::test_nodes::copy_nodes;
-use super::restore::units::{add_copies, remove_copies};
-use super::wal::{archive_lag, former_primary};
-use super::{NAME, Options, PASSPHRASE};
+use super::arguments::Duties;
+use super::disk_or_bucket::Store;
+use super::names::{COPY_CONFIG_PATH, DUTIES_PATH, PASSPHRASES_PATH, SPOOL_DIRECTORY};
+use super::placement::{REPOSITORY_DIRECTORY, Repository, repositories};
+use super::restore_units::{add_copies, remove_copies};
+use super::schedule::{add_keeping, add_schedule, bucket_timers, hour};
+use super::test_nodes::copy_nodes;
+use super::throttle::{Processes, sources};
+use super::wal_units::{add_rescue, add_watch};
+use super::{Action, NAME, Options, PASSPHRASE};
 use crate::action::{directory, file, peers, script, secret_file, tcp, unit, unit_off};
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::postgres::{BACKUP, SOCKET_DIRECTORY, USER, WalLimits, data_directory};
@@ -285,9 +283,9 @@ fn add_database(
     };
     let push =
         render(&ArchivePush { repos: repositories, stanza, spool: SPOOL_DIRECTORY, queue_gib });
-    archive_lag::add(stanza, repositories, declaration);
+    add_watch(stanza, repositories, declaration);
     let data = data_directory(context.options.postgres.version);
-    former_primary::add(stanza, data, repositories, declaration);
+    add_rescue(stanza, data, repositories, declaration);
 
     declaration.directories.extend([
         directory(SPOOL_DIRECTORY, USER, USER, 0o750),

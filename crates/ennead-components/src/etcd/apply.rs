@@ -49,7 +49,7 @@ pub(super) fn etcdctl(cluster: &Cluster, endpoints: &[String]) -> Command {
 }
 
 /// Returns `etcdctl` with a client certificate and JSON output.
-pub(crate) fn client(endpoints: &[String], cert: &str, key: &str) -> Command {
+pub fn client(endpoints: &[String], cert: &str, key: &str) -> Command {
     let endpoints = endpoints.join(",");
     let connection = ["--endpoints", &endpoints, "--cacert", CA_PATH, "--cert", cert, "--key", key];
     let timeouts = ["--dial-timeout", "1s", "--command-timeout", REQUEST_DEADLINE];

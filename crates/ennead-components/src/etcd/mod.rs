@@ -12,7 +12,7 @@ mod recover;
 mod spec;
 
 pub use action::Action;
-pub(crate) use apply::client;
+pub use apply::client;
 pub(crate) use cluster::client_urls;
 pub use cluster::{COMPONENT, Cluster, DATABASE, KUBERNETES, KUBERNETES_COMPONENT};
 pub use observe::MemberStatus;

@@ -1,49 +1,40 @@
 //! The control plane of Kubernetes: API server, controllers and scheduler. See `README.md`.
+//! `ennead-kubernetes` observes it, and runs its actions.
 
 mod access;
 mod action;
 mod admission;
-pub mod api;
-mod apply;
 pub mod apps;
 mod check;
-pub mod client;
 pub mod database_tls;
 pub mod deploy_keys;
-pub mod free_capacity;
 pub(crate) mod k3s;
-mod keys;
-mod killed;
 pub mod minor;
-pub mod objects;
-mod observe;
 pub mod placement;
-mod plan;
+pub mod plan;
 pub mod pod_volumes;
 mod secrets;
 pub mod shell;
-pub mod slow_stops;
-mod snapshot;
+pub mod snapshot;
 mod spec;
-mod spread;
+mod spread_timer;
+pub mod status;
 #[cfg(test)]
 mod types_tests;
 pub mod variables;
-mod workloads;
 
 pub use access::{ADMIN, PUSHER, administrator, kubectl};
 pub(crate) use access::{Login, program};
 pub use action::Action;
-pub use apply::{drain, uncordon};
-pub use observe::{Status, short_of_replicas};
 pub use placement::has_standby;
 pub use plan::{API_PORT, NODE_PORTS, SECRET};
 pub use spec::{Distribution, Options};
+pub use status::{Status, short_of_replicas};
 
 use ennead_model::fleet::Prefix;
 use ennead_model::{ComponentName, Node, components};
 
-use crate::status::{observed, warnings};
+use crate::status::warnings;
 use crate::{Component, Context, Declaration};
 
 pub const NAME: &ComponentName = components::KUBERNETES;
@@ -81,15 +72,13 @@ pub static COMPONENT: Component = Component {
         ),
     ],
     phased_secrets: &[plan::SECRET],
-    observe: |host| observed(observe::observe(host)),
     warnings: warnings::<Status>,
-    apply: Some(|host, verb, arguments| Box::pin(apply::apply(host, verb, arguments))),
     without: "applications are neither moved nor updated",
     ..Component::new(NAME, &declare)
 };
 
 fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     let mut declaration = plan::declare(context, node);
-    spread::declare(&mut declaration);
+    spread_timer::declare(&mut declaration);
     declaration
 }

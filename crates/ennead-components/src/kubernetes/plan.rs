@@ -5,16 +5,17 @@ use camino::Utf8PathBuf;
 use ennead_model::{Node, NodeAction, OnChange, Ref, RefKind, components};
 
 use super::access::{ADMIN, ADMIN_PATH, PUSHER, SERVER};
-use super::action::Action;
-use super::{Login, NAME, SERVICES, program};
-use crate::ComponentAction as _;
+use super::{Action, Login, NAME, SERVICES, program};
 use crate::action::{
     directory, file, https_ok_as, metrics, owned_file, peers, secret_file, tcp, unit,
 };
 use crate::artifact::KUBE;
 use crate::leaf::{CA_PATH, Purpose, leaf};
 use crate::render::render;
-use crate::{Certificate, Context, Declaration, Disruption, Endpoint, SecretRequest, Usage, etcd};
+use crate::{
+    Certificate, ComponentAction as _, Context, Declaration, Disruption, Endpoint, SecretRequest,
+    Usage, etcd,
+};
 
 /// The port of each API server.
 pub const API_PORT: u16 = 6443;
@@ -23,19 +24,19 @@ pub const NODE_PORTS: std::ops::RangeInclusive<u16> = 30000..=32767;
 
 /// The secret from which the keys of all API servers are derived.
 pub const SECRET: &str = "kubernetes";
-pub(super) const SECRET_PATH: &str = "/etc/kubernetes/secret";
+pub const SECRET_PATH: &str = "/etc/kubernetes/secret";
 /// The value that is accepted too while the secret changes.
-pub(super) const OTHER_SECRET_PATH: &str = "/etc/kubernetes/other-secret";
+pub const OTHER_SECRET_PATH: &str = "/etc/kubernetes/other-secret";
 /// The key that signs the tokens of pods. It is derived from the secret on the node.
-pub(super) const ACCOUNTS_PATH: &str = "/etc/kubernetes/accounts.pem";
+pub const ACCOUNTS_PATH: &str = "/etc/kubernetes/accounts.pem";
 /// The key for tokens that is derived from the other value. It only verifies.
-pub(super) const OTHER_ACCOUNTS_PATH: &str = "/etc/kubernetes/other-accounts.pem";
+pub const OTHER_ACCOUNTS_PATH: &str = "/etc/kubernetes/other-accounts.pem";
 /// The key that encrypts the secrets in the store. It is derived from the secret on the node.
-pub(super) const ENCRYPTION_PATH: &str = "/etc/kubernetes/encryption.yaml";
+pub const ENCRYPTION_PATH: &str = "/etc/kubernetes/encryption.yaml";
 /// Permissions of the platform's own services.
-pub(super) const ACCESS_PATH: &str = "/etc/kubernetes/access.yaml";
+pub const ACCESS_PATH: &str = "/etc/kubernetes/access.yaml";
 /// What the cluster demands of the pods of applications.
-pub(super) const ADMISSION_PATH: &str = "/etc/kubernetes/admission.yaml";
+pub const ADMISSION_PATH: &str = "/etc/kubernetes/admission.yaml";
 
 /// How clients authenticate to the API.
 pub(super) const AUTHENTICATION_PATH: &str = "/etc/kubernetes/authentication.yaml";

@@ -4,8 +4,8 @@ use ennead_host::{Command, Host};
 use ennead_model::{Node, NodeAction};
 use serde::{Deserialize, Serialize};
 
+use super::Action;
 use super::access::SERVER;
-use super::action::Action;
 use super::minor::{self, Minor};
 use crate::component::ComponentError;
 use crate::{ComponentAction as _, Context, etcd};
@@ -28,7 +28,7 @@ pub(super) fn action(context: &Context<'_>, node: &Node) -> Option<NodeAction> {
 }
 
 /// Saves the store if an API server of an older minor version runs. Returns whether it did.
-pub(super) async fn save(host: &dyn Host, snapshot: Snapshot) -> Result<bool, ComponentError> {
+pub async fn save(host: &dyn Host, snapshot: Snapshot) -> Result<bool, ComponentError> {
     // The unit's file already names the new version, so only the process can tell.
     let show = Command::new("systemctl").args(["show", "--property=MainPID", "--value"]);
     let pid = host.run_ok(&show.arg(SERVER.name)).await?.stdout_text();

@@ -1,7 +1,5 @@
 //! `${NAME}` in the values of an application's environment.
 
-use std::collections::BTreeMap;
-
 use ennead_model::{App, Finding};
 
 use super::apps::platform_variables;
@@ -9,8 +7,6 @@ use crate::Context;
 
 /// The variable with the application's own port.
 pub const PORT: &str = "PORT";
-/// The prefix of the copies that [`keep_replaced`] makes.
-pub const COPY_PREFIX: &str = "ENNEAD_PLATFORM_";
 
 /// A part of a value.
 #[derive(Debug, PartialEq, Eq)]
@@ -36,26 +32,6 @@ pub fn pieces(mut value: &str) -> Vec<Piece<'_>> {
     }
     pieces.push(Piece::Text(value));
     pieces
-}
-
-/// Copies the platform's variables that `environment` replaces to other keys. Otherwise, the
-/// meaning of `${NAME}` would depend on the order in which Kubernetes sets the variables.
-pub fn keep_replaced(app: &App, secrets: &mut BTreeMap<String, String>) {
-    for name in app.environment.keys() {
-        if let Some(value) = secrets.get(name).cloned() {
-            secrets.insert(key_of_copy(name), value);
-        }
-    }
-}
-
-/// Returns the key under which a release's secrets have the value for `${NAME}`.
-pub fn key(secrets: &BTreeMap<String, String>, name: &str) -> String {
-    let copy = key_of_copy(name);
-    if secrets.contains_key(&copy) { copy } else { name.to_owned() }
-}
-
-fn key_of_copy(name: &str) -> String {
-    format!("{COPY_PREFIX}{name}")
 }
 
 /// Reports references to variables that the application does not get, which would arrive as literal

@@ -14,7 +14,7 @@ use super::{PLATFORM, PORT, SOCKET_DIRECTORY};
 
 /// Option that makes queries ignore functions in a database's own schemas. The owner of a schema
 /// could define one that runs instead of PostgreSQL's, with the privileges of the superuser.
-pub(crate) const OWN_FUNCTIONS_ONLY: &str = "-c search_path=pg_catalog";
+pub const OWN_FUNCTIONS_ONLY: &str = "-c search_path=pg_catalog";
 
 /// Returns the command that executes a request as the superuser, and prints the answer as JSON.
 pub fn request(request: &Request) -> Command {
@@ -105,12 +105,12 @@ pub fn relay(role: Option<&Identifier>) -> (Command, &str) {
 /// Returns a command for root that runs a client under an account: without a network, a history, or
 /// files that outlast it. Its input may be an untrusted dump, which can run commands through
 /// `psql`. The account is created if necessary.
-pub(crate) fn confined(client: Command, account: &str) -> Command {
+pub fn confined(client: Command, account: &str) -> Command {
     confined_with(client, account, &[])
 }
 
 /// Like [`confined`], with further options for the sandbox's unit.
-pub(crate) fn confined_with(client: Command, account: &str, options: &[String]) -> Command {
+pub fn confined_with(client: Command, account: &str, options: &[String]) -> Command {
     let sandbox = Command::new("sh").args(["-ec", include_str!("client.sh"), "sh", account]);
     sandbox.args(options).arg("--").arg(client.program).args(client.args)
 }

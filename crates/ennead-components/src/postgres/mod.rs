@@ -55,17 +55,21 @@ pub(crate) use tunnel::TUNNEL_PORT;
 pub(crate) use wal_limits::WalLimits;
 
 use ennead_database::superuser::LOGIN_DIGITS;
-pub(crate) use ennead_database::superuser::PLATFORM;
+pub use ennead_database::superuser::PLATFORM;
 use ennead_model::{ComponentName, components};
 
 use crate::Component;
 use crate::status::{observed, warnings};
 
-pub(crate) use client::{OWN_FUNCTIONS_ONLY, confined, confined_with};
+pub use client::OWN_FUNCTIONS_ONLY;
+pub use client::confined;
+pub use client::confined_with;
 pub use client::{
     idle_session, interactive_psql, log_in, query, query_in, query_platform, relay, request,
 };
-pub(crate) use plan::{PATRONI, USER, add_software};
+pub use plan::PATRONI;
+pub use plan::USER;
+pub(crate) use plan::add_software;
 
 pub(crate) const NAME: &ComponentName = components::POSTGRES;
 pub const PORT: u16 = 5432;

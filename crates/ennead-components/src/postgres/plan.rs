@@ -38,7 +38,7 @@ const ROLE_CHANGED_PATH: &str = "/etc/patroni/role-changed";
 const DROP_IN_PATH: &str = "/etc/systemd/system/patroni.service.d/ennead.conf";
 const TLS_DIRECTORY: &str = "/etc/patroni/tls";
 /// The system user that PostgreSQL, Patroni and PgBouncer run as.
-pub(crate) const USER: &str = "postgres";
+pub const USER: &str = "postgres";
 
 /// How much kept WAL a server must have room for, in GiB. More is kept only while there is room.
 const KEPT_WAL_NEEDED_GIB: u32 = 10;
@@ -51,7 +51,7 @@ const HAS_PLATFORM: &str = "SELECT 1 / has_database_privilege('ennead-pooler', '
 
 /// Patroni's certificate: for its REST API, its calls to other members, its connection to etcd, and
 /// replication.
-pub(crate) const PATRONI: Purpose<'static> = Purpose {
+pub const PATRONI: Purpose<'static> = Purpose {
     name: "patroni",
     common_name: "patroni",
     usage: Usage::Both,
@@ -162,7 +162,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             psql(context),
             script(SUBSCRIPTION_ERROR, include_str!("templates/subscription-error")),
         ],
-        prepare: [keep_old_password()].into_iter().chain(try_settings(context)).collect(),
+        prepare: Vec::from_iter(try_settings(context)),
         priorities: vec![("patroni.service".to_owned(), Priority::Query)],
         units: units(),
         finish: vec![
@@ -289,21 +289,6 @@ fn try_settings(context: &Context<'_>) -> Option<NodeAction> {
         unless,
         deadline_s: HEALTH_DEADLINE_S,
     })
-}
-
-/// Lets a replica follow a primary that still asks for a password, because `up` has not reached it
-/// yet.
-fn keep_old_password() -> NodeAction {
-    let (old, new) = ("/var/lib/postgresql/ennead.pgpass", "/var/lib/postgresql/.pgpass");
-    NodeAction::Command {
-        argv: ["sh", "-c", r#"umask 077; sed 's/^[^:]*/*/' "$1" > "$2""#, "sh", old, new]
-            .map(str::to_owned)
-            .to_vec(),
-        stdin: None,
-        user: USER.to_owned(),
-        unless: Some(succeeds(&["test", "!", "-s", old, "-o", "-s", new])),
-        deadline_s: HEALTH_DEADLINE_S,
-    }
 }
 
 fn units() -> Vec<NodeAction> {

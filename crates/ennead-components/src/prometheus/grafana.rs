@@ -199,7 +199,7 @@ fn dashboard_files(context: &Context<'_>) -> Vec<NodeAction> {
 
 /// Returns the files that let `apt` use the vendor's repository.
 fn source_files() -> [NodeAction; 4] {
-    // Below 1000, `apt` does not go back from a newer version, whose database the older cannot read.
+    // Below 1000, `apt` keeps a newer version, whose database the older cannot read.
     let pin = format!("Package: grafana\nPin: version {VERSION}\nPin-Priority: 990");
     let renew = format!("APT::Update::Pre-Invoke {{ \"{FETCH_KEY_PATH} || true\"; }};");
     [

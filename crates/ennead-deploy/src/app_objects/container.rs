@@ -69,7 +69,7 @@ pub(super) fn new(
 /// Returns the spec of a pod. Its volume `platform` has the platform's CA.
 pub(super) fn pod(container: Container) -> PodSpec {
     let path = CA_PATH.rsplit('/').next().unwrap_or_default().to_owned();
-    let items = Some(vec![KeyToPath { key: "ca.crt".into(), path, mode: None }]);
+    let items = Some(vec![KeyToPath { key: "ca.crt".into(), path, mode: None, user: None }]);
     let ca = ConfigMapVolumeSource { name: "kube-root-ca.crt".into(), items, ..Default::default() };
     let platform = Volume { name: "platform".into(), config_map: Some(ca), ..Default::default() };
 

@@ -1,6 +1,6 @@
 //! Constructors for what the objects that ennead writes have in common.
 
-use ennead_components::kubernetes::objects::Texts;
+use ennead_kubernetes::objects::Texts;
 use ennead_model::AppName;
 use k8s_openapi::api::batch::v1::{CronJob, Job, JobSpec};
 use k8s_openapi::api::core::v1::{

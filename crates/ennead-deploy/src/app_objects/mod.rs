@@ -18,10 +18,10 @@ use std::collections::BTreeMap;
 use ennead_components::kubernetes::apps::{
     DATABASE_URL, DIRECT_URL, DRAIN_S, ORIGIN, Origin, VERSION, migration_name, migration_role,
 };
-use ennead_components::kubernetes::objects::{Texts, annotate};
 use ennead_components::kubernetes::variables::{self, Piece};
 use ennead_components::kubernetes::{cluster_prefix, shell};
 use ennead_components::{haproxy, scripts};
+use ennead_kubernetes::objects::{Texts, annotate};
 use ennead_model::{App, Home, sha256_hex};
 use k8s_openapi::api::apps::v1::{
     Deployment, DeploymentSpec, DeploymentStrategy, RollingUpdateDeployment,
@@ -45,6 +45,7 @@ use self::manifest::{
     words,
 };
 use self::service::PORT_NAME;
+
 pub use self::service::service;
 
 /// Label of the pods that pull an application's image. With `app`, they would count as replicas.
@@ -260,7 +261,9 @@ pub fn migration(release: &Release<'_>) -> Option<Manifest> {
 
         for (name, value) in direct {
             if !release.app.secrets.iter().any(|it| it == name) {
-                release.secrets.insert(variables::key(&release.secrets, name), value);
+                release
+                    .secrets
+                    .insert(crate::replaced_variables::key(&release.secrets, name), value);
             }
         }
     }
@@ -378,7 +381,9 @@ fn for_kubernetes(release: &Release<'_>, value: &str) -> String {
     let convert = |piece| match (piece, release.app.port) {
         (Piece::Text(text), _) => verbatim(text),
         (Piece::Variable(variables::PORT), Some(port)) => port.to_string(),
-        (Piece::Variable(name), _) => format!("$({})", variables::key(&release.secrets, name)),
+        (Piece::Variable(name), _) => {
+            format!("$({})", crate::replaced_variables::key(&release.secrets, name))
+        }
     };
     variables::pieces(value).into_iter().map(convert).collect()
 }

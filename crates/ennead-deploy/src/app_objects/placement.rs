@@ -1,9 +1,9 @@
 //! Where an application's pods run.
 
-use ennead_components::kubernetes::objects::annotate;
 use ennead_components::kubernetes::placement::{
     HOME_ANNOTATION, SITE, SKEW_ANNOTATION, has_standby,
 };
+use ennead_kubernetes::objects::annotate;
 use ennead_model::{App, Home};
 use k8s_openapi::api::core::v1::{
     NodeAffinity, NodeSelectorRequirement, NodeSelectorTerm, PodSpec, PreferredSchedulingTerm,

@@ -1,8 +1,8 @@
 //! How pods get their volumes.
 
-use ennead_components::kubernetes::objects::annotate;
 use ennead_components::kubernetes::pod_volumes::{LINKS, label};
 use ennead_components::kubernetes::shell::IN_CONTAINER;
+use ennead_kubernetes::objects::annotate;
 use ennead_model::App;
 use k8s_openapi::api::apps::v1::{DeploymentSpec, DeploymentStrategy};
 use k8s_openapi::api::core::v1::{

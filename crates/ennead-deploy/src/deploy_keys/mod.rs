@@ -15,10 +15,10 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use ennead_components::kubernetes::api::Write;
 use ennead_components::kubernetes::apps::Origin;
 use ennead_components::logs::Search;
 use ennead_host::SshTarget;
+use ennead_kubernetes::api::Write;
 use ennead_model::{App, AppName, PersonName, sha256_hex};
 use ennead_planner::version;
 use ennead_terminal::error::CommandError;

@@ -6,7 +6,6 @@
 use std::time::Duration;
 
 use ennead_components::kubernetes::apps::{DIRECT_URL, migration_name};
-use ennead_components::kubernetes::variables::COPY_PREFIX;
 use ennead_host::clock::{self, pause_for, wait_until};
 use ennead_host::{Agent, Command};
 use ennead_model::AppName;
@@ -17,6 +16,7 @@ use super::Migration;
 use crate::cluster::{Cluster, open_here};
 use crate::objects::prelude::*;
 use crate::objects::{Job, Kind};
+use crate::replaced_variables::COPY_PREFIX;
 
 /// How long the deploy may take to create the job. It starts the watcher first, so that no kill
 /// leaves a job without one.

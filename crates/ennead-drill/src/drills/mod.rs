@@ -8,6 +8,7 @@ pub mod database;
 pub mod entry;
 pub mod gray;
 pub mod load;
+pub mod new_project;
 pub mod soak;
 pub mod update;
 mod writer;

@@ -108,7 +108,8 @@ pub(super) async fn component(
     };
 
     let deadline = Duration::from_secs(deadline_s.into());
-    match timeout(deadline, component.apply(place.host, verb, arguments)).await {
+    match timeout(deadline, crate::components::apply(component, place.host, verb, arguments)).await
+    {
         Some(changed) => Ok(Done::changed(changed?)),
         None => Err(Problem::new(format!("{name} did not {verb} within {deadline_s} s"))),
     }

@@ -14,20 +14,20 @@ use std::net::SocketAddrV4;
 use std::time::Duration;
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::kubernetes::client::Client;
-use ennead_components::kubernetes::objects::prelude::*;
-use ennead_components::kubernetes::objects::{Kind, Objects, Pod};
 use ennead_components::kubernetes::shell;
 use ennead_components::scripts::{PATH_ANNOTATION, PORT, SETTINGS_PATH, STORE_PATH, Settings};
 use ennead_host::clock::pause_for;
+use ennead_kubernetes::client::Client;
+use ennead_kubernetes::objects::prelude::*;
+use ennead_kubernetes::objects::{Kind, Objects, Pod};
 use ennead_model::AppName;
 use reqwest::Method;
 use serde_json::Value;
+use store::Store;
 use tokio::net::TcpSocket;
 
 use crate::disks::read_json;
 use crate::problem::chain;
-use store::Store;
 
 /// Where containerd mounts the files of running containers.
 const CONTAINERS: &str = "/run/containerd/io.containerd.runtime.v2.task/k8s.io";

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use camino::Utf8PathBuf;
-use ennead_components::kubernetes::client::ApiError;
 use ennead_host::Command;
+use ennead_kubernetes::client::ApiError;
 use tokio::sync::watch::{self, Receiver, Sender};
 
 use super::rules::{self, Services};

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddrV4};
 
 use ennead_components::bypass::TABLE;
-use ennead_components::kubernetes::objects::prelude::*;
-use ennead_components::kubernetes::objects::{EndpointSlice, Service};
+use ennead_kubernetes::objects::prelude::*;
+use ennead_kubernetes::objects::{EndpointSlice, Service};
 
 use super::{State, States, unreachable};
 
@@ -111,7 +111,7 @@ pub(super) fn hanging(line: &str, states: &States, detours: &Services) -> Option
 #[cfg(test)]
 mod tests {
     use ennead_components::bypass::Worker;
-    use ennead_components::kubernetes::objects::{Kind, Objects};
+    use ennead_kubernetes::objects::{Kind, Objects};
     use ennead_model::fleet::Prefix;
     use serde_json::json;
 

@@ -5,9 +5,9 @@
 //! without a step on the node.
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::backup::restore::scratch_space::{
-    DIRS, OWN_DISK, SETTINGS_PATH, ScratchVolume, Settings,
-};
+use ennead_backup::restore::scratch_space::DIRS;
+use ennead_components::backup::arguments::{ScratchVolume, Settings};
+use ennead_components::backup::names::{SCRATCH_ON_OWN_DISK, SCRATCH_SETTINGS_PATH};
 use ennead_host::{Command, Host, files};
 use rustix::io::Errno;
 
@@ -40,8 +40,8 @@ pub async fn close_scratch(host: &dyn Host, dir: &Utf8Path) -> Result<(), DisksE
 }
 
 async fn open(host: &dyn Host, dir: &Utf8Path) -> Result<(), Problem> {
-    let volume = read_json::<Settings>(SETTINGS_PATH)?.and_then(|settings| settings.volume);
-    let root = Utf8Path::new(if volume.is_some() { VOLUME } else { OWN_DISK });
+    let volume = read_json::<Settings>(SCRATCH_SETTINGS_PATH)?.and_then(|settings| settings.volume);
+    let root = Utf8Path::new(if volume.is_some() { VOLUME } else { SCRATCH_ON_OWN_DISK });
     if let Some(volume) = &volume {
         mount_volume(host, volume).await?;
     } else {
@@ -120,7 +120,7 @@ async fn close(host: &dyn Host, dir: &Utf8Path) -> Result<(), Problem> {
         run(host, "umount", &["--lazy", dir.as_str()]).await?;
     }
     files::remove_all(dir)?;
-    discard(OWN_DISK.into(), dir)?;
+    discard(SCRATCH_ON_OWN_DISK.into(), dir)?;
 
     if !is_mount_point(host, VOLUME).await? {
         return Ok(());

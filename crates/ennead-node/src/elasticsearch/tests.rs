@@ -26,7 +26,7 @@ struct Store {
     /// Whether a proxy replaces the answer by its own page.
     garbles: bool,
     /// Whether a line that a mapping refuses is put aside, and reported as created.
-    has_failure_store: bool,
+    puts_aside: bool,
 }
 
 type Shared = Arc<Mutex<Store>>;
@@ -63,7 +63,7 @@ impl Store {
         let mut items = Vec::new();
         for pair in rows.chunks(2) {
             let status = self.create(pair[0]["create"]["_id"].as_str().unwrap(), &pair[1]);
-            let outcome = if status == 400 && self.has_failure_store {
+            let outcome = if status == 400 && self.puts_aside {
                 json!({ "status": 201, "failure_store": "used" })
             } else {
                 json!({ "status": status })
@@ -150,9 +150,9 @@ async fn a_line_waits_until_it_has_arrived_and_arrives_once() {
 
 #[tokio::test]
 async fn a_line_that_is_refused_for_good_leaves_a_trace_and_blocks_nothing() {
-    for has_failure_store in [false, true] {
+    for puts_aside in [false, true] {
         let (settings, store) = start().await;
-        store.lock().unwrap().has_failure_store = has_failure_store;
+        store.lock().unwrap().puts_aside = puts_aside;
         let mut destination = Destination::new(&settings, "key").unwrap();
         destination.deliver(&mut lines(&["odd", "poison", "fine"])).await.unwrap();
 

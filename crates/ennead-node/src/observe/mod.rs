@@ -125,10 +125,10 @@ async fn observe_component(
 ) -> (Observation, Metrics) {
     let health = health(host, record, units).boxed().shared();
     let ask = async {
-        match component.observe(host).await {
+        match crate::components::observe(component, host).await {
             // The instance serves, so the observer may only have met a restart or a short timeout.
             Err(_) if health.clone().await == Known::Known(Health::Healthy) => {
-                component.observe(host).await
+                crate::components::observe(component, host).await
             }
             answer => answer,
         }

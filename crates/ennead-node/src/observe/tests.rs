@@ -199,8 +199,9 @@ async fn every_observer_that_fails_or_hangs_is_unknown_and_silences_no_alert() {
 
         for component in ennead_components::ALL {
             let (name, instance) = (component.name, &facts.components[component.name]);
-            let has_observer =
-                !component.observe(&machine()).await.is_ok_and(|it| it.status.is_null());
+            let has_observer = !crate::components::observe(component, &machine())
+                .await
+                .is_ok_and(|it| it.status.is_null());
             let is_named = instance.verdict().why_unknown().is_some_and(|it| it.contains(reason));
             assert_eq!(is_named, has_observer, "{name}: {instance:?}");
             assert_eq!((component.warnings)("n1", instance).known().is_none(), has_observer);

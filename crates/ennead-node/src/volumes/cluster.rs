@@ -4,11 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use ennead_components::kubernetes::client::Client;
-use ennead_components::kubernetes::objects::prelude::*;
-use ennead_components::kubernetes::objects::{Kind, List, Objects};
 use ennead_components::kubernetes::pod_volumes::{LABEL_PREFIX, label};
 use ennead_components::volumes::Settings;
+use ennead_kubernetes::client::Client;
+use ennead_kubernetes::objects::prelude::*;
+use ennead_kubernetes::objects::{Kind, List, Objects};
 use ennead_model::VolumeName;
 use reqwest::Method;
 use serde::de::{DeserializeOwned, IgnoredAny};

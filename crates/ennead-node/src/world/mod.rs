@@ -12,12 +12,12 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
 
 use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::kubernetes::client::ApiError;
-use ennead_components::kubernetes::objects::Objects;
 use ennead_components::postgres::HeldClients;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{Command, HostError, Output};
+use ennead_kubernetes::client::ApiError;
+use ennead_kubernetes::objects::Objects;
 use jiff::Timestamp;
 use secrecy::SecretString;
 use serde::{Deserialize, Serialize};

@@ -6,14 +6,13 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_components::kubernetes;
-use ennead_components::kubernetes::client::ApiError;
-use ennead_components::kubernetes::objects::{Kind, List, Objects};
 use ennead_components::postgres::{self, HeldClients};
 use ennead_database::Disk;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::{Command, Host as _, HostError, LocalHost, Output, clock, files};
+use ennead_kubernetes::client::ApiError;
+use ennead_kubernetes::objects::{Kind, List, Objects};
 use jiff::Timestamp;
 use secrecy::SecretString;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
@@ -138,7 +137,7 @@ impl Network for RealWorld {
     }
 
     async fn list_services(&self, login: &[Utf8PathBuf; 2]) -> Result<Objects, ApiError> {
-        let client = kubernetes::client::Client::of_worker(login, KUBERNETES_MAX)?;
+        let client = ennead_kubernetes::client::Client::of_worker(login, KUBERNETES_MAX)?;
 
         // With this version, the API server answers from its memory.
         let query = [("resourceVersion", "0")];

@@ -2,16 +2,14 @@
 //!
 //! A restored database is built beside the running one and replaces it only when it is complete.
 //! The node reports the progress, so running the same command again continues an interrupted
-//! restore. [`ennead_components::backup::restore::cluster`] lists the steps, and what a crash
+//! restore. `restore/cluster.rs` of `ennead-backup` lists the steps, and what a crash
 //! leaves at each.
 
-use ennead_components::backup::restore::cluster::{Restore, UNIT, goal};
-use ennead_components::backup::wal::archive::Target;
-use ennead_components::backup::{Store, repositories};
-use ennead_components::postgres::{Alone, HandOver, Late};
-use ennead_components::{
-    ALL, ComponentAction as _, Context, InstanceStatus as _, Subject, backup, etcd, postgres,
-};
+use ennead_components::backup::arguments::{Restore, Target, goal};
+use ennead_components::backup::names::RESTORE_UNIT;
+use ennead_components::backup::{self, Store, repositories};
+use ennead_components::postgres::{self, Alone, HandOver, Late};
+use ennead_components::{ALL, ComponentAction as _, Context, InstanceStatus as _, Subject, etcd};
 use ennead_model::{
     Blocked, CloudAction, ComponentName, Condition, Gate, Known, Node, NodeName, Plan, Role,
     ServerFacts, Step, StepAction, components,
@@ -365,7 +363,9 @@ fn databases<'a>(steps: &mut Steps<'a>) -> Vec<&'a Node> {
 
 /// Returns a gate that waits until the restore's unit has ended, successfully or not.
 fn has_ended(node: &Node) -> Gates {
-    let argv = ["systemctl", "show", "--property", "ActiveState", UNIT].map(str::to_owned).to_vec();
+    let argv = ["systemctl", "show", "--property", "ActiveState", RESTORE_UNIT]
+        .map(str::to_owned)
+        .to_vec();
     let stdout_contains = Some("=inactive".to_owned());
     let condition = Condition::Command { argv, user: "root".to_owned(), stdout_contains };
     let gate =

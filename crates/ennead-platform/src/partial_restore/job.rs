@@ -3,9 +3,7 @@
 use std::time::Duration;
 
 use ennead_audit::{Tally, Verdict};
-use ennead_components::backup::restore::partial::{
-    ALL_OR_NOTHING, Cause, Done, End, Failure, Part, Report, Ticket,
-};
+use ennead_backup::partial::{ALL_OR_NOTHING, Cause, Done, End, Failure, Part, Report, Ticket};
 use ennead_database::Text;
 use ennead_database::superuser::Request;
 use ennead_host::clock::{self, Stopwatch, pause_for};

@@ -8,17 +8,18 @@ mod start;
 
 use std::collections::BTreeSet;
 
-use ennead_components::backup::restore::partial::{MARK, Part, Ticket};
+use ennead_backup::partial::{MARK, Part, Ticket};
 use ennead_components::supabase::DATABASE;
 use ennead_model::{App, NodeName, Plan, Risk, Step, components};
 use ennead_terminal::error::CommandError;
 use futures::future::join_all;
 
-pub use self::job::{Job, record};
-pub use self::start::{Attempt, require_support, start};
 use crate::database::{primary, query};
 use crate::session::Session;
 use crate::supabase::uses_database;
+
+pub use self::job::{Job, record};
+pub use self::start::{Attempt, start};
 
 /// The hint for a command that has to wait for a restore.
 const WAIT: &str = "wait until it ends, or stop it with `ennead restore --stop`";

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use ennead_components::backup::restore::partial::{self, Cause, Failure, PORT, Part, Ticket};
-use ennead_components::backup::restore::partial_order::{
-    Channel, CopyOrder, LoadOrder, Make, Object, Order, Wanted,
-};
+use ennead_backup::partial::order::{Channel, CopyOrder, LoadOrder, Make, Object, Order, Wanted};
+use ennead_backup::partial::{self, Cause, Failure, Part, Ticket};
+use ennead_components::backup::names::COPY_PORT;
 use ennead_components::kubernetes::apps::database_secret;
 use ennead_components::postgres::extensions;
 use ennead_database::Password;
@@ -22,7 +21,7 @@ use futures::future::join_all;
 use super::job::look;
 use super::{Job, MARKS, is_marked};
 use crate::copy::copy_of;
-use crate::database::{self, ask, other_version};
+use crate::database::{self, ask};
 use crate::disk_space::Disks;
 use crate::session::Session;
 use crate::supabase;
@@ -42,15 +41,6 @@ pub struct Attempt<'a> {
     pub make: Option<Make>,
     /// `None` if only a copy is made. Otherwise, the ticket has a primary.
     pub wanted: Option<&'a Wanted>,
-}
-
-/// Fails if a node that answers is too old to take part in a restore.
-pub async fn require_support(session: &Session, nodes: &[&NodeName]) -> Result<(), CommandError> {
-    let check = async |node: &&NodeName| {
-        let answer = session.pool().run(node, &partial::is_supported()).await;
-        answer.is_ok_and(|output| !output.success()).then(|| other_version(node))
-    };
-    join_all(nodes.iter().map(check)).await.into_iter().flatten().next().map_or(Ok(()), Err)
 }
 
 /// Starts an attempt. The caller must hold the platform's lock. Returns the job, and why it has not
@@ -133,7 +123,7 @@ impl Job<'_> {
         let address =
             address.ok_or_else(|| CommandError::usage(format!("the spec has no {node}")))?;
         let (certificate, key) = new_certificate(Channel::NAME).or_exit(Exit::Internal)?;
-        let (address, key) = (SocketAddrV4::new(address, PORT), Password::new(key));
+        let (address, key) = (SocketAddrV4::new(address, COPY_PORT), Password::new(key));
 
         Ok(LoadOrder {
             wanted: wanted.clone(),

@@ -2,8 +2,8 @@
 
 use std::net::Ipv4Addr;
 
-use ennead_hcloud::lab::{Key, LabClient, Settings};
-use ennead_host::clock;
+use ennead_hcloud::lab::{self, Key, LabClient, Settings};
+use ennead_host::{clock, files};
 use ennead_model::{Bucket, Ref, RefKind, RefResolver as _};
 use ennead_spec::Spec;
 use ennead_terminal::error::CommandError;
@@ -26,14 +26,9 @@ pub(super) fn move_to_lab(global: &Global, spec: &mut Spec) -> Option<Ipv4Addr> 
     Some(address)
 }
 
-#[cfg(target_os = "linux")]
 fn s3_address(global: &Global) -> Option<Ipv4Addr> {
-    ennead_lab::daemon::Lab::new(&global.lab, global.lab_state.as_deref()).ok()?.s3_address()
-}
-
-#[cfg(not(target_os = "linux"))]
-fn s3_address(_: &Global) -> Option<Ipv4Addr> {
-    None
+    let directory = lab::directory(&global.lab, global.lab_state.as_deref()).ok()?;
+    files::read_text(&directory.join(lab::S3_ADDRESS_FILE)).ok()??.parse().ok()
 }
 
 /// Makes the lab serve the buckets that are in use, with their keys from the vault. Its certificate

@@ -115,6 +115,18 @@ fn settings_are_taken_over_unless_the_spec_has_them_and_the_rest_is_named() {
 }
 
 #[test]
+fn the_api_searches_no_missing_schema_and_studio_knows_its_schemas() {
+    let config =
+        "[api]\nschemas = [\"api\"]\nextra_search_path = [\"extensions\", \"graphql_public\"]";
+    let (node, _) = COMPACT.split_once("[nodes.").unwrap().1.split_once(']').unwrap();
+    let tables = format!("[apps.supabase-studio]\n[components.vpn]\ngateways = [\"{node}\"]\n");
+    let parsed = with_config(&tables, config);
+
+    assert_eq!(app(&parsed, REST).environment["PGRST_DB_EXTRA_SEARCH_PATH"], "extensions");
+    assert_eq!(app(&parsed, "supabase-studio").environment["PGRST_DB_SCHEMAS"], "api");
+}
+
+#[test]
 fn a_value_from_the_vault_replaces_a_default() {
     let parsed = with_config("", "auth.site_url = \"env(SITE)\"");
     assert_eq!(parsed.findings, []);

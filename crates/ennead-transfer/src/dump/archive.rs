@@ -27,7 +27,7 @@ const OF_CRON: [&str; 8] = [
 
 /// Like [`choose`], for a database that has these schemas already. An extension's entry does
 /// nothing if it exists.
-pub(crate) fn choose_restorable(
+pub fn choose_restorable(
     list: &[u8],
     schemas: &[String],
     is_wanted: impl Fn(&str) -> bool,
@@ -45,7 +45,7 @@ pub(crate) fn choose_restorable(
 
 /// Returns the lines of `pg_restore --list` whose entries are wanted. An entry is, for example,
 /// `TABLE DATA public orders owner`.
-pub(crate) fn choose(list: &[u8], is_wanted: impl Fn(&str) -> bool) -> String {
+pub fn choose(list: &[u8], is_wanted: impl Fn(&str) -> bool) -> String {
     let list = String::from_utf8_lossy(list);
     // ID; CATALOG OID ENTRY
     let is_chosen =
@@ -59,7 +59,7 @@ pub(crate) fn choose(list: &[u8], is_wanted: impl Fn(&str) -> bool) -> String {
 /// Jobs keep only the dependencies between entries, not their order. But the owner cannot validate
 /// a foreign key once row-level security is forced on one of its tables. Privileges and event
 /// triggers must still come after that.
-pub(crate) fn split_for_jobs(list: &str) -> (String, String) {
+pub fn split_for_jobs(list: &str) -> (String, String) {
     let starts = |line: &str, kinds: &[&str]| {
         let entry = line.splitn(4, ' ').nth(3).unwrap_or_default();
         kinds.iter().any(|kind| entry.starts_with(kind))
@@ -76,7 +76,7 @@ pub(crate) fn split_for_jobs(list: &str) -> (String, String) {
 }
 
 /// Fails with the cause that one of PostgreSQL's tools has printed.
-pub(crate) fn require_success(what: &str, output: &Output) -> Result<(), Error> {
+pub fn require_success(what: &str, output: &Output) -> Result<(), Error> {
     if output.success() {
         return Ok(());
     }

@@ -1,7 +1,7 @@
 //! Reads a file of `pg_dump`: first as text, for what it takes to load it, then in a scratch
 //! instance.
 
-pub(crate) mod archive;
+pub mod archive;
 mod outline;
 
 use std::ops::ControlFlow;

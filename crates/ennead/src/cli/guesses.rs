@@ -7,22 +7,19 @@ use clap::Parser as _;
 use super::{Cli, split_at_command};
 use crate::error::CommandError;
 
-/// What people who know other tools or earlier versions try, and the command that they want.
-const GUESSES: [(&str, &str); 14] = [
+/// What people who know other tools try, and the command that they want.
+const GUESSES: [(&str, &str); 11] = [
     ("app history", "app list"),
     ("app logs", "logs"),
     ("app status", "app list"),
     ("app versions", "app list"),
     ("apply", "up"),
     ("backup restore", "restore"),
-    ("database shell", "psql"),
     ("destroy", "down"),
     ("history", "events"),
     ("node drain", "node maintenance"),
     ("node ssh", "ssh"),
     ("rollback", "app rollback"),
-    ("secret recipients add", "people add"),
-    ("secret recipients mine", "people key"),
 ];
 
 /// No single command reboots a node safely.
@@ -79,19 +76,9 @@ pub(crate) fn explain(words: &[String]) -> Option<CommandError> {
     if Cli::try_parse_from(&line).is_err() {
         return Some(error.hint("see docs/reference/cli.md"));
     }
-    let line: Vec<String> = line.iter().map(|word| quote(word)).collect();
-    Some(error.hint(format!("use: {}", line.join(" "))))
+    Some(error.hint(format!("use: {}", shlex::try_join(line.iter().map(String::as_str)).ok()?)))
 }
 
 fn begins_with(command: &[String], start: &str) -> bool {
     start.split(' ').eq(command.iter().take(start.split(' ').count()))
-}
-
-/// Quotes a word for a shell, if it needs that.
-fn quote(word: &str) -> String {
-    let is_plain = |char: char| char.is_ascii_alphanumeric() || "-_./:=@,".contains(char);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    format!("'{}'", word.replace('\'', r"'\''"))
 }

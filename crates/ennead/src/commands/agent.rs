@@ -4,6 +4,8 @@ use std::io::Read as _;
 use std::process::ExitCode;
 
 use camino::Utf8Path;
+use ennead_backup::partial::sandbox::load;
+use ennead_backup::partial::units as partial_restore;
 use ennead_components::processes::Processes;
 use ennead_database::superuser::Request;
 use ennead_deploy::deploy_keys::gateway::{self, Answer};
@@ -13,11 +15,9 @@ use ennead_host::clock::now;
 use ennead_host::{LocalHost, files, terminal};
 use ennead_node::guard::{self, GuardError, STATUS_PATH};
 use ennead_node::{
-    asset_cache, availability, bypass, commands, disks, drill_client, entry, partial_restore,
-    pools, volumes,
+    asset_cache, availability, bypass, commands, disks, drill_client, entry, pools, volumes,
 };
 use ennead_platform::supabase::migrate;
-use ennead_transfer::partial_restore::load;
 use ennead_transfer::{Event, import};
 use secrecy::ExposeSecret as _;
 use serde::de::DeserializeOwned;
@@ -151,7 +151,9 @@ async fn act(
         return Err(CommandError::usage(format!("this version has no component {component:?}")));
     };
     let host = LocalHost::new("this node");
-    component.apply(&host, verb, arguments).await.or_exit(Exit::Internal)?;
+    ennead_node::components::apply(component, &host, verb, arguments)
+        .await
+        .or_exit(Exit::Internal)?;
     Ok(())
 }
 

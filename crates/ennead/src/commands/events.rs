@@ -5,11 +5,11 @@ use ennead_platform::Global;
 use ennead_platform::logs::warn;
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
+use ennead_reports::events::{DAY, Event, Timeline};
 use ennead_terminal::units::minute;
 
 use crate::cli::EventsArgs;
 use crate::error::CommandError;
-use crate::events::{DAY, Event, Timeline};
 use crate::exit_code::Exit;
 use crate::ui;
 

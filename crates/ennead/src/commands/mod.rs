@@ -11,6 +11,7 @@ pub(crate) mod audit_report;
 pub(crate) mod backup;
 pub(crate) mod check;
 pub(crate) mod completions;
+pub(crate) mod console;
 pub(crate) mod database;
 pub(crate) mod deploy;
 pub(crate) mod deploy_keys;

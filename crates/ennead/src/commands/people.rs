@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use ennead_access::lockout::{self, Up, advice};
+use ennead_access::people::{Door, Way, Ways, edited_spec};
 use ennead_components::vpn;
 use ennead_model::PersonName;
 use ennead_platform::progress::tell_while;
@@ -14,8 +16,6 @@ use serde::Serialize;
 use crate::cli::people::RemoveArgs;
 use crate::error::CommandError;
 use crate::exit_code::Exit;
-use crate::lockout::{self, Up, advice};
-use crate::people::{Door, Way, Ways, edited_spec};
 use crate::ui::{self, Tone};
 
 /// What is left after a removal that changes no secrets.

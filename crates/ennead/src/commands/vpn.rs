@@ -1,5 +1,9 @@
 //! `ennead vpn`: manages access to the private networks.
 
+use ennead_access::lockout::Up;
+use ennead_access::people::logins;
+use ennead_access::people::vpn_file::{VpnFile, people_error};
+use ennead_access::profile::{Gateway, Profile};
 use ennead_components::vpn::{Login, Person, gateways};
 use ennead_host::{clock, files};
 use ennead_model::{Node, PersonName, Ref, RefKind, RefResolver as _, SiteName, components};
@@ -16,10 +20,6 @@ use crate::cli::database::LoginArgs;
 use crate::cli::vpn::VpnAddArgs;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
-use crate::lockout::Up;
-use crate::people::logins;
-use crate::people::vpn_file::{VpnFile, people_error};
-use crate::profile::{Gateway, Profile};
 use crate::ui::{self, Cell, Tone};
 
 pub(crate) async fn add(global: &Global, args: &VpnAddArgs) -> Result<Exit, CommandError> {
@@ -91,7 +91,7 @@ async fn add_person(
         }
         Ok(())
     };
-    session.audited(&crate::people::adding_command(&person), 1, Box::pin(add)).await?;
+    session.audited(&ennead_access::people::adding_command(&person), 1, Box::pin(add)).await?;
     Ok(session)
 }
 
@@ -198,19 +198,19 @@ pub(crate) async fn remove(global: &Global, name: &PersonName) -> Result<Exit, C
     let session = Session::open_to_change(global).await?;
     session.observe_cloud().await?;
     let removing = async {
-        crate::people::revoke_keys(global, &session, &[], &[name.as_str()])?;
+        ennead_access::people::revoke_keys(global, &session, &[], &[name.as_str()])?;
         logins::remove(&session, &removed).await;
         store.save(&people)
     };
     session.audited(&format!("vpn remove {name}"), 1, removing).await?;
     ui::say(format!("{name} is removed; `ennead up` cuts them off."));
-    ui::say(crate::lockout::advice::share(global, &session));
+    ui::say(ennead_access::lockout::advice::share(global, &session));
     warn_of_studio(session.spec());
     Ok(Exit::Done)
 }
 
 fn warn_of_studio(spec: &Spec) {
-    if let Some(text) = crate::lockout::advice::studio(spec) {
+    if let Some(text) = ennead_access::lockout::advice::studio(spec) {
         ui::say(format!("{}: {text}", ui::paint("warning", Tone::Warn)));
     }
 }

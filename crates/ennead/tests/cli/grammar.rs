@@ -14,8 +14,6 @@ fn refused(line: &str) -> Answer {
 fn a_guessed_command_fails_with_the_whole_right_command_line() {
     for (old, new) in [
         ("destroy", "down"),
-        ("secret recipients add anna age1x", "people add anna age1x"),
-        ("secret recipients mine", "people key"),
         ("rollback shop", "app rollback shop"),
         ("backup restore --yes", "restore --confirm NAME"),
         ("node drain db-1", "node maintenance db-1"),

@@ -3,7 +3,7 @@
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use ennead_components::kubernetes::objects::{Kind, Objects};
+use ennead_kubernetes::objects::{Kind, Objects};
 use ennead_model::components;
 use rand::seq::IndexedRandom as _;
 use serde_json::json;

@@ -8,13 +8,13 @@ use std::time::Duration;
 use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::bypass;
-use ennead_components::kubernetes::client::ApiError;
-use ennead_components::kubernetes::objects::Objects;
 use ennead_components::postgres::HeldClients;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
 use ennead_host::clock::{pause_for, timeout};
 use ennead_host::{Command, HostError, Output};
+use ennead_kubernetes::client::ApiError;
+use ennead_kubernetes::objects::Objects;
 use jiff::Timestamp;
 use secrecy::{ExposeSecret as _, SecretString};
 

@@ -36,7 +36,7 @@ const AFTER: &str = "RESET ROLE; RESET ALL;
 SET ennead.served = :'ennead_served';
 DO $$ DECLARE lost name; BEGIN
     FOR lost IN SELECT unnest(current_setting('ennead.served')::name[]) EXCEPT SELECT nspname FROM pg_namespace LOOP
-        RAISE 'without the schema %, the whole API would stop: first deploy a project whose [api] does not list it', lost;
+        RAISE 'without the schema %, the whole API would stop: remove it from [api], and deploy that before you add this migration', lost;
     END LOOP;
 END $$;
 INSERT INTO supabase_migrations.schema_migrations (version, name, statements)

@@ -6,8 +6,9 @@ mod requests;
 
 use std::collections::BTreeMap;
 
+use ennead_access::people::{Way, Ways};
 use ennead_audit::{Ending, Run, Verdict};
-use ennead_components::backup::restore::restore_test::{Outcome, all_proofs};
+use ennead_backup::restore::restore_test::{Outcome, all_proofs};
 use ennead_components::{InstanceStatus as _, disks};
 use ennead_console::audit_report::{Report, Section};
 use ennead_host::{clock, files};
@@ -15,14 +16,14 @@ use ennead_model::{Inventory, Known, components};
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
 use ennead_platform::{Global, backups};
+use ennead_reports::availability;
 use ennead_terminal::units::minute;
 use jiff::Timestamp;
 
 use crate::cli::audit::ReportArgs;
 use crate::error::{CommandError, OrExit as _, chain};
 use crate::exit_code::Exit;
-use crate::people::{Way, Ways};
-use crate::{availability, ui};
+use crate::ui;
 
 pub(crate) async fn run(global: &Global, args: &ReportArgs) -> Result<Exit, CommandError> {
     let session = Session::open(global).await?;

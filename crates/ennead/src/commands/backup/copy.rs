@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use ennead_components::backup::repository::contents::TRIES;
-use ennead_components::backup::restore::partial::{Cause, End, Failure, Ticket};
-use ennead_components::backup::restore::partial_order::{Make, Wanted};
-use ennead_components::backup::wal::archive::Target;
+use ennead_backup::partial::order::{Make, Wanted};
+use ennead_backup::partial::{Cause, End, Failure, Ticket};
+use ennead_backup::repository::contents::TRIES;
+use ennead_components::backup::arguments::Target;
 use ennead_database::Text;
 use ennead_deploy::migration::name_those_since;
 use ennead_host::clock;
@@ -82,8 +82,6 @@ pub(super) async fn run(
 
     let existing = if is_partial && time.is_none() { Some(existing(session).await?) } else { None };
     let primary = if is_partial { Some(primary(session).await?) } else { None };
-    partial_restore::require_support(session, &nodes.iter().chain(&primary).collect::<Vec<_>>())
-        .await?;
 
     let named = table
         .as_ref()

@@ -1,6 +1,6 @@
 //! `ennead restore --database`: checks the names, and asks before a database is replaced.
 
-use ennead_components::backup::restore::partial_order::{Names, Object};
+use ennead_backup::partial::order::{Names, Object};
 use ennead_components::postgres;
 use ennead_host::clock;
 use ennead_model::{DatabaseName, NodeName};

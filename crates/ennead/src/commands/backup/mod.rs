@@ -10,10 +10,10 @@ mod volume;
 
 use std::time::Duration;
 
+use ennead_backup::repository::contents;
+use ennead_backup::restore::restore_test::{Outcome, Proof, prove_now};
+use ennead_backup::wal::archive::Gap;
 use ennead_components::backup::Repository;
-use ennead_components::backup::repository::contents;
-use ennead_components::backup::restore::restore_test::{Outcome, Proof, prove_now};
-use ennead_components::backup::wal::archive::Gap;
 use ennead_components::volume_backup;
 use ennead_host::clock;
 use ennead_model::{NodeName, components};

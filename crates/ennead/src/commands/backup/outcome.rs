@@ -1,6 +1,6 @@
 //! Shows how a partial restore has ended.
 
-use ennead_components::backup::restore::partial::{Cause, Done, End, Failure};
+use ennead_backup::partial::{Cause, Done, End, Failure};
 use ennead_platform::progress::say_with_time;
 use ennead_platform::supabase::warn_of_unpublished;
 

@@ -1,7 +1,7 @@
 //! `ennead backup repair`: returns repositories to an earlier, protected state, which database
 //! nodes cannot change.
 
-use ennead_components::backup::repository::protected_snapshots::revert;
+use ennead_backup::repository::protected_snapshots::revert;
 use ennead_components::backup::{Repository, Store};
 use ennead_platform::backups::host;
 use ennead_platform::progress::say_with_time;

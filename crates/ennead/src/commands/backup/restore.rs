@@ -1,6 +1,6 @@
 //! `ennead restore`: chooses what to restore, and restores the whole database cluster.
 
-use ennead_components::backup::restore::cluster::goal;
+use ennead_components::backup::arguments::goal;
 use ennead_deploy::migration::name_those_since;
 use ennead_host::clock;
 use ennead_model::components;

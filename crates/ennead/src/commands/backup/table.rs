@@ -1,8 +1,8 @@
 //! `ennead restore --table`: reads the table's name, and asks before its rows are replaced.
 
-use ennead_components::backup::restore::copy::Table;
-use ennead_components::backup::restore::partial_order::Object;
-use ennead_components::backup::restore::restore_test::DATABASES;
+use ennead_backup::partial::order::Object;
+use ennead_backup::restore::copy::Table;
+use ennead_backup::restore::restore_test::DATABASES;
 use ennead_database::Identifier;
 use ennead_model::NodeName;
 use ennead_platform::database::{ask, identifier, query};

@@ -3,11 +3,11 @@
 use ennead_model::{NodeName, components};
 use ennead_platform::database::primary;
 use ennead_platform::session::Session;
+use ennead_reports::queries::Report;
 use ennead_terminal::units::minute;
 
 use crate::cli::database::QueriesArgs;
 use crate::error::CommandError;
-use crate::queries::Report;
 use crate::ui;
 
 /// How many characters of a query a table shows.

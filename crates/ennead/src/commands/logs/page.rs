@@ -11,18 +11,18 @@ use axum::http::{HeaderMap, Method, StatusCode, Uri};
 use axum::response::{IntoResponse as _, Response};
 use ennead_components::logs::{SOCKET, Search};
 use ennead_console::{Access, guarded};
-use ennead_host::Command;
-use ennead_host::clock;
 use ennead_host::ssh::SshHost;
+use ennead_host::{Command, clock};
 use ennead_model::NodeName;
 use ennead_platform::session::Session;
+use ennead_reports::console;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use tokio::net::TcpListener;
 use tokio::signal::ctrl_c;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
-use crate::{console, ui};
+use crate::ui;
 
 /// Serves the page of the first store that answers, until Ctrl-C.
 pub(super) async fn open(

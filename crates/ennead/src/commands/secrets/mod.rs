@@ -5,6 +5,8 @@ mod import;
 mod recipients;
 mod rotate;
 
+use ennead_access::lockout::Up;
+use ennead_access::lockout::advice::why_immutable;
 use ennead_host::{PrivateDirectory, clock, environment, files, terminal};
 use ennead_platform::Global;
 use ennead_platform::session::{OperatorVault, vault_error};
@@ -16,8 +18,6 @@ use serde::Serialize;
 use crate::cli::secrets::SecretsCommand;
 use crate::error::{CommandError, OrExit};
 use crate::exit_code::Exit;
-use crate::lockout::Up;
-use crate::lockout::advice::why_immutable;
 use crate::ui::{self, Cell, Tone};
 
 /// The default editor, which every Debian system has.

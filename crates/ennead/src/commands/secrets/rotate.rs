@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use ennead_access::lockout::{self, Up, advice};
 use ennead_platform::Global;
 use ennead_platform::session::OperatorVault;
 use ennead_vault::Reach;
 
 use crate::error::CommandError;
-use crate::lockout::{self, Up, advice};
 use crate::ui;
 
 /// Shows the plan and carries it out, or continues an unfinished one.
