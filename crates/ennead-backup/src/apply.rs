@@ -14,6 +14,7 @@ use crate::restore::cluster::{ClusterRestore, start_database};
 use crate::restore::restore_test::prove;
 use crate::wal::archive_lag::watch;
 use crate::wal::former_primary::rescue;
+use crate::wal::later_commits::replay_fetched;
 
 /// Runs one of the actions of the component `backup`. Returns whether something changed.
 pub async fn apply(host: &dyn Host, verb: &str, arguments: &Value) -> Result<bool, ComponentError> {
@@ -26,6 +27,7 @@ pub async fn apply(host: &dyn Host, verb: &str, arguments: &Value) -> Result<boo
             run_backup::requested(host, &stanza, full).await.map(|()| true)
         }
         Action::Rescue(order) => rescue(host, &order).await.map(|()| true),
+        Action::ReplayFetchedWal(data) => replay_fetched(host, &data).await,
         Action::Keep(order) => keep(host, &order).await.map(|()| true),
         Action::Watch(order) => watch(host, &order).await.map(|()| false),
         Action::Prove(order) => prove(host, order).await.map(|()| true),

@@ -93,6 +93,13 @@ pub const SITE_ENTRY_LOSS: Drill = Drill {
     rto_limit_s: 125,
 };
 
+/// The site with etcd's majority is lost, and returns.
+pub const SITE_PROMOTION: Drill = Drill {
+    name: "site-promotion",
+    proves: "the larger site may be lost: after `ennead site promote`, another serves alone and has lost only the writes that were announced, and `ennead site rejoin` fails no pooled transaction",
+    rto_limit_s: 180,
+};
+
 /// A Kubernetes worker fails.
 pub const APP_NODE_LOSS: Drill = Drill {
     name: "app-node-loss",
@@ -155,6 +162,7 @@ pub fn list() -> &'static [Drill] {
         CACHE_NODE_LOSS,
         LB_LOSS,
         SITE_ENTRY_LOSS,
+        SITE_PROMOTION,
         APP_NODE_LOSS,
         CONTROL_NODE_LOSS,
         GRAY_FAILURE,

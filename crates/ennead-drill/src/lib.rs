@@ -42,7 +42,7 @@ pub mod watch;
 
 pub use catalogue::{
     ALL, APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, GRAY_FAILURE,
-    LB_LOSS, LOAD, SITE_ENTRY_LOSS, SOAK, UPDATE_UNDER_LOAD, list,
+    LB_LOSS, LOAD, SITE_ENTRY_LOSS, SITE_PROMOTION, SOAK, UPDATE_UNDER_LOAD, list,
 };
 pub use checker::{Measured, check_history};
 pub use error::DrillError;

@@ -127,6 +127,13 @@ pub enum CloudAction {
         /// Its address there.
         ip: Ipv4Addr,
     },
+    /// A server is not attached to a network.
+    DetachNetwork {
+        /// The server's name.
+        server: String,
+        /// The network's name.
+        network: String,
+    },
     /// A server is powered on.
     PowerOn {
         /// The server's name.
@@ -248,6 +255,10 @@ pub enum CloudAction {
         /// The name relative to the zone.
         name: String,
     },
+    /// An existing name in a zone points only to the address of this floating IP.
+    SetOnlyAddress {
+        address: NamedAddress,
+    },
     /// A name in a zone has this TTL.
     SetRecordsTtl {
         /// The zone's name.
@@ -344,6 +355,7 @@ impl CloudAction {
             Self::AttachNetwork { server, network, ip } => {
                 format!("attach {server} to {network} as {ip}")
             }
+            Self::DetachNetwork { server, network } => format!("detach {server} from {network}"),
             Self::SetFirewall { name, rules, .. } => {
                 format!("set firewall {name}: {} rules", rules.len())
             }
@@ -402,6 +414,9 @@ impl CloudAction {
             }
             Self::SetAlias { zone, name, target, .. } => {
                 format!("point {name} in zone {zone} to {target}")
+            }
+            Self::SetOnlyAddress { address: NamedAddress { floating_ip, zone, name } } => {
+                format!("point {name} in zone {zone} only to {floating_ip}")
             }
             Self::SetRecordsTtl { zone, name, ttl_s } => {
                 format!("set the TTL of {name} in zone {zone} to {ttl_s} s")

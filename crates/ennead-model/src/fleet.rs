@@ -145,6 +145,9 @@ pub struct Fleet {
     /// The platform's name. It is part of the names and labels of objects in the cloud.
     pub platform: String,
     pub sites: BTreeMap<SiteName, Site>,
+    /// The sites that `ennead site promote` has given up. See [`Fleet::without`].
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost_sites: BTreeSet<SiteName>,
     /// `None` if there is only one site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub home: Option<Home>,
@@ -192,6 +195,26 @@ impl Fleet {
     /// Returns a node's site.
     pub fn site_of(&self, node: &Node) -> Option<&Site> {
         self.sites.get(&node.site)
+    }
+
+    /// Returns the fleet that is left without the nodes, addresses and disks of some sites. Their
+    /// networks stay, and so do the volumes of applications.
+    #[must_use]
+    pub fn without(&self, lost: &BTreeSet<SiteName>) -> Self {
+        let mut left = Self { lost_sites: lost.clone(), ..self.clone() };
+        left.nodes.retain(|_, node| !lost.contains(&node.site));
+        left.volumes.retain(|_, volume| left.nodes.contains_key(&volume.node));
+        left.scratch_volumes.retain(|volume| left.nodes.contains_key(&volume.node));
+        left.home.take_if(|home| lost.contains(&home.site));
+        for entry in left.entries.values_mut() {
+            entry.sites.retain(|site| !lost.contains(site));
+        }
+        left
+    }
+
+    /// Returns all sites but one.
+    pub fn sites_except(&self, site: &SiteName) -> BTreeSet<SiteName> {
+        self.sites.keys().filter(|other| *other != site).cloned().collect()
     }
 
     /// Returns an application's bucket.

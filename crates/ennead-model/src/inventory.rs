@@ -230,6 +230,10 @@ pub enum Health {
 /// Label of a server whose node is out of use; its value is the operation.
 pub const LABEL_MAINTENANCE: &str = "maintenance";
 
+/// Value of [`LABEL_MAINTENANCE`] if the server's site is given up. The server still has the data
+/// of the former clusters, so it must not run in its private network.
+pub const LOST: &str = "lost";
+
 /// Label of a server that was rebuilt; its value is the number of rebuilds.
 pub const LABEL_REBUILDS: &str = "rebuilds";
 

@@ -34,6 +34,7 @@ pub mod restore;
 pub mod restore_target;
 pub mod session;
 pub mod silences;
+pub mod site;
 pub mod ssh;
 pub mod status;
 pub mod supabase;

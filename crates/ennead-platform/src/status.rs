@@ -35,6 +35,9 @@ pub struct Status {
     /// How the platform's version of ennead differs from this one, and what to do; null if it is
     /// the same.
     pub other_version: Option<String>,
+    /// Sentences about the sites that were given up, and the promises that do not hold.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub lost_sites: Vec<String>,
     /// A sentence for each primary outside the home site.
     pub away_from_home: Vec<String>,
     /// A sentence for each volume that exists, but is no longer in the spec.
@@ -176,6 +179,7 @@ pub fn status_of(spec: &Spec, endpoint: &str, inventory: &Inventory) -> Status {
         nodes,
         short_of_replicas,
         other_version: other_version(spec, inventory),
+        lost_sites: crate::site::warnings(spec, inventory),
         away_from_home: away_from_home(spec, inventory),
         unused_volumes: unused_volumes(spec, inventory),
         open_objects: Vec::new(),

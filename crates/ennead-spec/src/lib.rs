@@ -10,6 +10,7 @@ mod cloud;
 mod disks;
 mod entries;
 mod fleet;
+mod lost_sites;
 mod mounts;
 mod node_ports;
 mod operator;
@@ -27,6 +28,7 @@ mod supabase;
 mod text;
 pub mod vpn_users;
 
+pub use lost_sites::with_lost_sites;
 pub use operator::without_ssh_keys;
 pub use parse::{FORMAT_VERSION, Parsed, parse_cloud, parse_spec, parse_spec_with};
 pub use presets::{PRESETS, Preset, preset, preset_that_promises};

@@ -12,6 +12,7 @@ use crate::cloud::read_cloud;
 use crate::disks::read_disks;
 use crate::entries::read_entries;
 use crate::fleet::{place_components, read_nodes, read_sites, read_tiers};
+use crate::lost_sites::read_lost_sites;
 use crate::operator::read_operator;
 use crate::options::read_options;
 use crate::promise::read_promises;
@@ -93,7 +94,8 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue, access: Access) -> 
     let supabase_project = supabase.and_then(|section| read_supabase(&section));
 
     let buckets = root.section("buckets").map(|section| read_buckets(&section, cloud.is_lab()));
-    let fleet = read_fleet(&root, &options, buckets.unwrap_or_default(), catalogue);
+    let mut fleet = read_fleet(&root, &options, buckets.unwrap_or_default(), catalogue);
+    read_lost_sites(&root, fleet.as_mut());
     root.finish();
 
     let Platform { name: platform, drills, accepted_risks, promises, home_site, budget_per_month } =
@@ -117,6 +119,7 @@ fn read_spec(document: &Document<'_>, catalogue: &Catalogue, access: Access) -> 
         cloud,
         operator,
         fleet,
+        with_lost_sites: None,
         options,
         supabase_baseline,
         supabase_access: access,

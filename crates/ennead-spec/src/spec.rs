@@ -31,6 +31,8 @@ pub struct Spec {
     pub operator: OperatorSpec,
     /// Sites, tiers and nodes, each with the components that it runs.
     pub fleet: Fleet,
+    /// The fleet as it is written, if [`Spec::leave_out_lost_sites`] has made `fleet` smaller.
+    pub with_lost_sites: Option<Box<Fleet>>,
     /// The options of all components.
     pub options: Options,
     /// The dump that stands for a Supabase project's older migrations, relative to the spec.
@@ -43,6 +45,19 @@ impl Spec {
     /// Returns what components need to know to declare their parts, without an inventory.
     pub fn context(&self) -> Context<'_> {
         Context::new(&self.fleet, &self.options)
+    }
+
+    /// Makes `fleet` what commands work with while sites are lost.
+    pub fn leave_out_lost_sites(&mut self) {
+        if !self.fleet.lost_sites.is_empty() {
+            let left = self.fleet.without(&self.fleet.lost_sites);
+            self.with_lost_sites = Some(Box::new(std::mem::replace(&mut self.fleet, left)));
+        }
+    }
+
+    /// Returns the fleet as it is written.
+    pub fn whole_fleet(&self) -> &Fleet {
+        self.with_lost_sites.as_deref().unwrap_or(&self.fleet)
     }
 }
 

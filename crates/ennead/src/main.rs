@@ -153,6 +153,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         }
         Command::Database(command) => Box::pin(commands::database::run(&global, &command)).await?,
         Command::Node(command) => dispatch_node(&global, &command).await?,
+        Command::Site(command) => Box::pin(site(&global, &command)).await?,
         Command::Supabase(command) => commands::supabase::run(&global, &command).await?,
         Command::People(command) => Box::pin(dispatch_people(&global, &command)).await?,
         Command::Secret(command) => {
@@ -167,13 +168,7 @@ async fn dispatch(cli: Cli) -> Result<ExitCode, CommandError> {
         Command::Restore(args) => commands::backup::restore::run(&global, &args).await?,
         Command::Volume(command) => Box::pin(commands::volume::run(&global, &command)).await?,
         Command::Down(args) => commands::down::run(&global, &args).await?,
-        Command::Audit(AuditCommand::Show(args)) => commands::audit::show(&global, &args).await?,
-        Command::Audit(AuditCommand::Verify(args)) => {
-            commands::audit::verify(&global, &args).await?
-        }
-        Command::Audit(AuditCommand::Report(args)) => {
-            commands::audit_report::run(&global, &args).await?
-        }
+        Command::Audit(command) => Box::pin(dispatch_audit(&global, &command)).await?,
         Command::Vpn(VpnCommand::Add(args)) => commands::vpn::add(&global, &args).await?,
         Command::Vpn(VpnCommand::List { json }) => commands::vpn::list(&global, json)?,
         Command::Vpn(VpnCommand::Remove { name }) => commands::vpn::remove(&global, &name).await?,
@@ -210,6 +205,14 @@ async fn dispatch_app(global: &Global, command: &AppCommand) -> Result<ExitCode,
     Ok(exit.into())
 }
 
+async fn dispatch_audit(global: &Global, command: &AuditCommand) -> Result<Exit, CommandError> {
+    match command {
+        AuditCommand::Show(args) => commands::audit::show(global, args).await,
+        AuditCommand::Verify(args) => commands::audit::verify(global, args).await,
+        AuditCommand::Report(args) => commands::audit_report::run(global, args).await,
+    }
+}
+
 async fn dispatch_node(global: &Global, command: &NodeCommand) -> Result<Exit, CommandError> {
     match command {
         NodeCommand::Update(args) => commands::update_and_maintenance::update(global, args).await,
@@ -239,6 +242,11 @@ async fn dispatch_people(global: &Global, command: &PeopleCommand) -> Result<Exi
 async fn up(global: &Global) -> Result<Exit, CommandError> {
     let args = cli::UpArgs { wait: true, allow_open_backups: true, ..cli::UpArgs::default() };
     Box::pin(commands::up::run(global, &args)).await
+}
+
+async fn site(global: &Global, command: &cli::site::SiteCommand) -> Result<Exit, CommandError> {
+    let up = async |args| Box::pin(commands::up::run(global, &args)).await;
+    commands::site::run(global, command, &up).await
 }
 
 /// Rebuilds or deletes a node's server, and lets `up` set it up again.

@@ -23,6 +23,7 @@ const CONFIRMATION: &str = "## Confirmation
 | `up` | each server, floating IP, disk or volume that it deletes, and each node that loses a component with data |
 | `node replace` | the node |
 | `database promote`, `node recover-etcd` | the node whose data is kept |
+| `site promote`, `site rejoin` | that site |
 | `volume move`, if it switches a worker off | that worker |
 
 `--yes` takes no value, and never allows the loss of data. It agrees to costs and interruptions: buying or resizing servers, and

@@ -3,6 +3,7 @@
 //! `docs/reference/plan.md` names these checks beside the lines that they show.
 
 pub(super) mod alerts;
+mod ashburn;
 pub(super) mod crm;
 mod links;
 mod losses;
@@ -72,6 +73,16 @@ pub(super) fn checks() -> Checks {
     checks.run("each critical alert arrives once while a Prometheus is lost", |lab| {
         alerts::expect_each_once(lab, "crm-svc-ash-1");
     });
+
+    checks.around_drill(
+        "Ashburn loses power, Hillsboro is promoted, and Ashburn rejoins",
+        "site-promotion --rto-limit 300",
+        ashburn::visit_during,
+    );
+    let name = "Ashburn hangs and returns, and the promotion is killed twice";
+    let promoted = checks.run(name, ashburn::promote_without_the_cloud);
+    checks.after(&promoted, "Hillsboro alone is a platform", ashburn::work_without_ashburn);
+    checks.after(&promoted, "Ashburn's last commits can be read once it is back", ashburn::rejoin);
 
     // Last, because its replicas take CPU time from the others.
     checks.run("the spec's Supabase serves its REST API and Realtime", add_supabase);

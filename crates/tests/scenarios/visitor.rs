@@ -52,7 +52,7 @@ impl Visitor<'_> {
 }
 
 /// Returns the IDs of the acknowledged writes.
-fn write_until(
+pub(super) fn write_until(
     stop: &AtomicBool,
     write: impl Fn(&str) -> Result<String, String>,
     address: &str,

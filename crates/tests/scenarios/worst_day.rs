@@ -22,7 +22,7 @@ fn count_a_visit(lab: &TestLab) -> u32 {
 }
 
 /// Deletes servers with their disks, without a warning to them.
-fn destroy(lab: &TestLab, nodes: &[&str]) {
+pub(super) fn destroy(lab: &TestLab, nodes: &[&str]) {
     wait_until("the servers are gone", || {
         let mut left = lab.place.servers();
         left.retain(|(_, name, _)| nodes.contains(&name.as_str()));

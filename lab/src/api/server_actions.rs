@@ -12,6 +12,7 @@ pub const ROUTES: &[Route] = &[
     Route::new(Method::Post, "/servers/{id}/actions/poweroff", |call| power(call, Power::Off)),
     Route::new(Method::Post, "/servers/{id}/actions/shutdown", |call| power(call, Power::Shutdown)),
     Route::new(Method::Post, "/servers/{id}/actions/attach_to_network", attach),
+    Route::new(Method::Post, "/servers/{id}/actions/detach_from_network", detach),
 ];
 
 const KIND: &str = "server";
@@ -41,4 +42,13 @@ fn attach(call: &mut Call<'_>) -> Result<Reply, Refusal> {
     body.check()?;
 
     Ok(Reply::begun(&call.state.attach_server(id, &wish, call.moment)?))
+}
+
+fn detach(call: &mut Call<'_>) -> Result<Reply, Refusal> {
+    let id = call.id(0, KIND)?;
+    let mut body = Body::parse(&call.request.body)?;
+    let network = body.required_id("network");
+    body.check()?;
+
+    Ok(Reply::begun(&call.state.detach_server(id, network, call.moment)?))
 }

@@ -31,7 +31,6 @@ pub const ROUTES: &[Route] = &[
     Route::new(Post, "/servers/{id}/actions/reboot", restarts),
     Route::new(Post, "/servers/{id}/actions/reset", restarts),
     Route::new(Post, "/servers/{id}/actions/reset_password", |_| refuse("new passwords")),
-    Route::new(Post, "/servers/{id}/actions/detach_from_network", |_| refuse("leaving a network")),
     Route::new(Post, "/servers/{id}/actions/add_to_placement_group", groups),
     Route::new(Post, "/servers/{id}/actions/remove_from_placement_group", groups),
     Route::new(Post, "/networks/{id}/actions/delete_subnet", |_| refuse("deleting subnets")),

@@ -38,6 +38,8 @@ pub enum Change {
     Look(u64),
     /// The server is attached to the network: server, network.
     Attach(u64, u64),
+    /// The server is detached from the network: server, network.
+    Detach(u64, u64),
     /// The subnet exists: network, range.
     AddSubnet(u64, String),
     Firewall(FirewallChange),
@@ -79,6 +81,7 @@ impl State {
                     attachment.attached |= attachment.network == *network;
                 }
             }),
+            Change::Detach(server, network) => self.drop_attachment(*server, *network),
             Change::Firewall(change) => change.commit(self),
             Change::FloatingIp(change) => change.commit(self),
             Change::Volume(change) => change.commit(self),
@@ -107,7 +110,7 @@ impl State {
             Change::Volume(change) => change.roll_back(self, ending, moment),
             Change::Disk(change) => change.roll_back(self),
             Change::Zone(change) => change.roll_back(self, ending, moment),
-            Change::Nothing | Change::Look(_) => {}
+            Change::Nothing | Change::Look(_) | Change::Detach(..) => {}
         }
     }
 

@@ -18,7 +18,7 @@ use crate::repository::info::{Entry, Stanza};
 
 /// Number of WAL segments in a block of 4 GiB. A segment's name contains the number of its block,
 /// then its number within the block.
-const SEGMENTS: u64 = 256;
+pub(super) const SEGMENTS: u64 = 256;
 /// How many seconds after its successor a missing segment may still arrive: PostgreSQL retries
 /// within two minutes.
 const LATE_S: i64 = 120;

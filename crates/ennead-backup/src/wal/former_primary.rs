@@ -35,7 +35,7 @@ const OWN: &str = r#"cd "$1" && for ready in pg_wal/archive_status/*.ready; do
 /// How many segments a new primary copies at most. Patroni makes every replica keep eight.
 const INHERITED_MAX: usize = 16;
 /// The status of `archive-get` for a file that a repository lacks.
-const MISSING: i32 = 1;
+pub(super) const MISSING: i32 = 1;
 /// How long a new primary lets the former one go first.
 const HEAD_START: Duration = Duration::from_secs(30);
 

@@ -4,3 +4,4 @@ pub mod archive;
 pub(crate) mod archive_lag;
 pub(crate) mod drop_database;
 pub(crate) mod former_primary;
+pub mod later_commits;

@@ -29,6 +29,8 @@ pub enum Action {
     },
     /// Archives WAL that a former primary has left behind.
     Rescue(Rescue),
+    /// Gives the replica with this data directory the WAL that was fetched from the repositories.
+    ReplayFetchedWal(String),
     /// Links a repository's new files into the kept states.
     Keep(Keep),
     /// Checks that the primary's commits arrive in each repository.
@@ -65,7 +67,7 @@ impl ComponentAction for Action {
             // Each of the requests before those may take a minute too.
             Self::CreateStanza { store: Store::S3, .. } => 1200,
             Self::BeginFullBackup { stores, .. } if stores.contains(&Store::S3) => 1200,
-            Self::BeginFullBackup { .. } | Self::Watch(_) => 400,
+            Self::BeginFullBackup { .. } | Self::Watch(_) | Self::ReplayFetchedWal(_) => 400,
             Self::BackUp { .. }
             | Self::BackUpToBucket { .. }
             | Self::Rescue(_)

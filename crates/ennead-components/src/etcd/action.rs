@@ -27,7 +27,7 @@ pub enum Action {
 }
 
 impl ComponentAction for Action {
-    /// Operations repair only the database's cluster. The other one's orders name their component.
+    /// The database's cluster. Orders for the other one name their component.
     const COMPONENT: &'static ComponentName = NAME;
 
     fn timeout_s(&self) -> u32 {

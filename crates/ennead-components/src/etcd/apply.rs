@@ -125,10 +125,13 @@ async fn ensure_bootstrap_file(
 /// data, etcd would refuse to start, or continue the old cluster.
 async fn set_aside(cluster: &Cluster, host: &dyn Host) -> Result<bool, ComponentError> {
     let data = cluster.data_directory;
-    host.run_ok(&Command::new("systemctl").args(["stop", &cluster.unit()])).await?;
+    let stop = Command::new("systemctl").args(["stop", &cluster.unit()]);
     if host.facts(data.into()).await?.is_none() {
+        // The unit may be gone too.
+        host.run(&stop).await?;
         return Ok(false);
     }
+    host.run_ok(&stop).await?;
 
     let aside = format!("{data}.removed");
     host.run_ok(&Command::new("rm").args(["--recursive", "--force", "--", &aside])).await?;

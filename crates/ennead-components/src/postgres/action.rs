@@ -40,6 +40,8 @@ pub enum Action {
     TakeOver(Return),
     /// Removes this data directory if it is a copy that has never started.
     DiscardUnstartedCopy(String),
+    /// Stops this instance, and moves this data directory to where an operator can read it.
+    KeepAside(String),
     /// Examines the databases, for `status` and the metrics.
     Survey,
     /// Restarts this replica whenever its replay hangs, and keeps this primary from committing
@@ -59,7 +61,9 @@ impl ComponentAction for Action {
             | Self::SwitchOver(_)
             | Self::ReturnHome(_)
             | Self::TakeOver(_) => 120,
-            Self::RestartPending(_) | Self::Promote(_) | Self::Rejoin(_) => 200,
+            Self::RestartPending(_) | Self::Promote(_) | Self::Rejoin(_) | Self::KeepAside(_) => {
+                200
+            }
             // These take longer the more data there is.
             Self::BootstrapDatabase(_)
             | Self::CatchUp

@@ -51,6 +51,7 @@ pub(super) async fn apply(
         Action::ReturnHome(wanted) => super::home::return_home(host, wanted).await,
         Action::TakeOver(wanted) => super::home::take_over(host, wanted).await,
         Action::DiscardUnstartedCopy(data) => super::unstarted::discard(host, &data).await,
+        Action::KeepAside(data) => super::kept::keep_aside(host, &data).await,
         Action::Survey => super::survey::survey(host).await,
         Action::WatchReplay(watch) => super::hung_replay::watch(host, &watch).await,
     }

@@ -43,6 +43,7 @@ pub(super) async fn observe(host: &dyn Host) -> Result<Status, ComponentError> {
     let (row, pending) = text.split_once('\n').unwrap_or((&text, ""));
     let mut status: Status = parse(NAME, "PostgreSQL's answer", row.as_bytes())?;
     status.pending = pending.lines().map(str::to_owned).collect();
+    status.kept = super::kept::list();
     status.survey = survey::last(host).await;
     status.checksums.remember(host).await?;
 

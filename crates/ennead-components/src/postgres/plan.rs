@@ -160,6 +160,7 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
             file(DROP_IN_PATH, render(&drop_in)),
             role_changed(),
             psql(context),
+            script(super::kept::READ_PATH, include_str!("templates/read-kept")),
             script(SUBSCRIPTION_ERROR, include_str!("templates/subscription-error")),
         ],
         prepare: Vec::from_iter(try_settings(context)),
@@ -302,7 +303,8 @@ fn bin_directory(context: &Context<'_>) -> String {
     program_directory(context.options.postgres.version)
 }
 
-pub(super) fn program_directory(version: u32) -> String {
+/// Returns the directory with a version's programs.
+pub fn program_directory(version: u32) -> String {
     format!("/usr/lib/postgresql/{version}/bin")
 }
 

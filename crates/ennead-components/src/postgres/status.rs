@@ -44,6 +44,9 @@ pub struct Status {
     pub checksums: Failures,
     /// The result of the last hourly survey.
     pub survey: Vec<Surveyed<Risks>>,
+    /// The directories with the database as it was when the node's site was given up.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub kept: Vec<String>,
 
     /// How many replicas stream from it; `None` unless it is the primary.
     pub replicas: Option<usize>,
@@ -201,6 +204,12 @@ impl InstanceStatus for Status {
             own.push(format!(
                 "{} has damaged pages; see docs/guide/database.md#repair-damage",
                 database.name
+            ));
+        }
+        for kept in &self.kept {
+            own.push(format!(
+                "{kept} may have commits that were lost with the site; read or delete it: see \
+                 docs/guide/restore.md#read-the-lost-commits"
             ));
         }
         if !self.overridden.is_empty() {

@@ -15,6 +15,7 @@ pub use caches::{ADMIN_SECRET, Cache, NAME_VARIABLE, caches, is_cache_secret};
 pub(crate) use caches::{PROBE_SECRET, host, variables};
 pub use instance::console;
 pub use observe::leads;
+pub use plan::forget_primaries;
 pub use spec::{EVICTIONS, Options};
 
 use ennead_model::{ComponentName, components};

@@ -170,6 +170,12 @@ pub(super) fn declare(context: &Context<'_>, node: &Node) -> Declaration {
     declaration
 }
 
+/// Returns the action after which a node's stopped instances follow the other nodes' primaries,
+/// whoever led before.
+pub fn forget_primaries() -> NodeAction {
+    NodeAction::Absent { path: STATE_PATH.into() }
+}
+
 /// Returns a unit that restarts for these files, and for new certificates.
 fn restarts_for(name: &str, paths: [&str; 2]) -> NodeAction {
     let keys = [SERVER.cert_path(), SERVER.key_path(), CA_PATH.into()];

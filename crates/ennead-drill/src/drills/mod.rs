@@ -9,6 +9,7 @@ pub mod entry;
 pub mod gray;
 pub mod load;
 pub mod new_project;
+pub mod promotion;
 pub mod soak;
 pub mod update;
 mod writer;

@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, now};
 use ennead_model::NodeName;
-use ennead_node::drill_client::ProbeConfig;
+use ennead_node::drill_client::{Endpoint, ProbeConfig};
 use ennead_platform::progress::tell_while;
 use ennead_platform::session::Session;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
+use jiff::Timestamp;
 
 use super::database::ground;
 use crate::traffic::client::SERVED_MAX;
@@ -29,9 +30,30 @@ impl<'a> Writer<'a> {
         node: &'a NodeName,
         at_most: Duration,
     ) -> Result<Self, CommandError> {
+        Self::with(session, node, Self::config(session, at_most)?).await
+    }
+
+    /// Like [`Writer::start`], but through the pooler of a worker, as an application that waits.
+    pub(super) async fn start_pooled(
+        session: &'a Session,
+        worker: &'a NodeName,
+        at_most: Duration,
+    ) -> Result<Self, CommandError> {
+        let (name, address) = ground(session)?.pooler;
+        let pooler = Endpoint { node: worker.to_string(), address };
+        Self::with(session, worker, Self::config(session, at_most)?.patient(name, pooler)).await
+    }
+
+    fn config(session: &Session, at_most: Duration) -> Result<ProbeConfig, CommandError> {
         let run = format!("drill-{}", now().as_second());
-        let config =
-            ProbeConfig { duration_s_max: at_most.as_secs(), ..ground(session)?.probe(&run) };
+        Ok(ProbeConfig { duration_s_max: at_most.as_secs(), ..ground(session)?.probe(&run) })
+    }
+
+    async fn with(
+        session: &'a Session,
+        node: &'a NodeName,
+        config: ProbeConfig,
+    ) -> Result<Self, CommandError> {
         let pipe = session.open_probe(node).await.or_exit(Exit::DrillFailed)?;
         let watch = Watch::start(pipe, &config, Stopwatch::start()).await;
         Ok(Self { session, node, config, watch: watch.or_exit(Exit::DrillFailed)? })
@@ -41,6 +63,11 @@ impl<'a> Writer<'a> {
     pub(super) async fn written(&self) -> Result<(), CommandError> {
         let written = self.watch.wait_until_written(self.watch.now_us(), SERVED_MAX).await;
         written.map(drop).or_exit(Exit::DrillFailed)
+    }
+
+    /// Returns when the probe's clock began.
+    pub(super) fn origin(&self) -> Timestamp {
+        now() - Duration::from_micros(self.watch.now_us())
     }
 
     /// Stops, and compares the acknowledged writes with the database.

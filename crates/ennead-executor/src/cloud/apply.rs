@@ -124,6 +124,11 @@ impl Scope<'_> {
             CloudAction::AttachNetwork { server, network, ip } => {
                 self.attach(server, network, *ip).await?
             }
+            CloudAction::DetachNetwork { server, network } => {
+                let (id, network) =
+                    (self.server_id(server).await?, self.network_id(network).await?);
+                client.ensure_detached(id, network).await?
+            }
             CloudAction::PowerOn { server } | CloudAction::AwaitMigration { server } => {
                 client.ensure_running(self.server_id(server).await?).await?.changed
             }

@@ -164,6 +164,7 @@ impl Scope<'_> {
                 Some(zone) => client.ensure_no_rrset(zone.id, (name, ALIAS), owner).await?,
                 None => false,
             },
+            CloudAction::SetOnlyAddress { address } => self.set_only_address(address).await?,
             CloudAction::SetRecordsTtl { zone, name, ttl_s } => {
                 let zone = self.zone_id(zone).await?;
                 client.ensure_rrset_ttl(zone, (name, ADDRESS), *ttl_s, owner).await?

@@ -93,6 +93,19 @@ impl Scope<'_> {
         Ok(true)
     }
 
+    /// Carries out [`ennead_model::CloudAction::SetOnlyAddress`].
+    pub(super) async fn set_only_address(&self, address: &NamedAddress) -> Result<bool, Cause> {
+        let value = self.floating_ip(&address.floating_ip).await?.ip;
+        let (zone, records) = self.records(address).await?;
+        if records.iter().map(|record| &record.value).eq([&value]) {
+            return Ok(false);
+        }
+
+        let record = [ResourceRecord { value, comment: String::new() }];
+        self.client.change_records(zone, (&address.name, ADDRESS), Change::Set, &record).await?;
+        Ok(true)
+    }
+
     /// Returns the zone's ID and the records of the name, which must be the platform's.
     async fn records(&self, address: &NamedAddress) -> Result<(u64, Vec<ResourceRecord>), Cause> {
         let zone = self.zone_id(&address.zone).await?;

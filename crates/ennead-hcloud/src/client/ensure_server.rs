@@ -145,6 +145,22 @@ impl Client {
         }
     }
 
+    /// Ensures that a server is not attached to a network. Returns whether it was.
+    ///
+    /// # Errors
+    /// [`CloudError::ActionFailed`] if every attempt failed, and any error of a request.
+    pub async fn ensure_detached(&self, id: u64, network: u64) -> Result<bool, CloudError> {
+        let mut attempts = Attempts::new(self.policy());
+        let mut changed = false;
+        while self.wait_until_settled(id).await?.private_net.iter().any(|it| it.network == network)
+        {
+            changed = true;
+            let detached = self.detach_from_network(id, network).await;
+            attempts.count(self.complete(detached).await).await?;
+        }
+        Ok(changed)
+    }
+
     /// Enables or disables the cloud's backups of a server's disk. Disabling deletes the existing
     /// ones.
     ///

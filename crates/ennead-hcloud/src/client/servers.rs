@@ -90,6 +90,13 @@ impl Client {
         self.change_with(id, "attach_to_network", Resend::Harmful, body).await
     }
 
+    /// Detaches a server from a network. Not retried if the response is lost; see
+    /// [`Client::ensure_detached`].
+    pub async fn detach_from_network(&self, id: u64, network: u64) -> Result<Action, CloudError> {
+        let body = serde_json::json!({ "network": network });
+        self.change_with(id, "detach_from_network", Resend::Harmful, &body).await
+    }
+
     async fn change(&self, id: u64, verb: &str, resend: Resend) -> Result<Action, CloudError> {
         let request = Request::post(format!("/servers/{id}/actions/{verb}")).resend(resend);
         self.send(request).await?.part("action")

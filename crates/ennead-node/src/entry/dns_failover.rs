@@ -78,6 +78,10 @@ impl Records {
 
     async fn correct_all(&self, config: &Config, zone: &standby::Zone<'_>) -> Result<(), String> {
         let client = super::cloud::dns_client(zone.world, config).await?;
+        if super::lost_site::switch_off(&client, &config.node).await? {
+            return Ok(());
+        }
+
         for record in &config.records {
             self.correct(&client, record).await.map_err(|error| crate::problem::chain(&error))?;
         }

@@ -9,6 +9,7 @@
 //! standby.rs       holds a lost site's address; floating_ip_sites.rs decides   each network zone
 //! leader.rs        one load balancer leads                                     whole platform
 //! dns_failover.rs  the leader keeps lost sites out of DNS; sites.rs decides
+//! lost_site.rs     the leader switches its site off if that was given up
 //! cloud.rs         moves floating IPs, with a token or through token_proxy.rs  each load balancer
 //! certificate.rs   the leader orders certificates with acme.rs, all nodes load them
 //! renewal.rs       asks the CA when to renew each
@@ -30,6 +31,7 @@ mod floating_ip_sites;
 mod floating_ips;
 mod health;
 mod leader;
+mod lost_site;
 mod name_servers;
 mod probe;
 mod renewal;

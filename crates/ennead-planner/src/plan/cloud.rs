@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use ennead_model::inventory::LOST;
 use ennead_model::{
     Blocked, Catalogue, CloudAction, Node, NodeName, Ref, RefKind, ServerFacts, Site, Step, StepId,
 };
@@ -257,6 +258,16 @@ fn refuse_server(platform: &str, node: &Node, site: &Site, facts: &ServerFacts) 
         let why = "a server of this name belongs to somebody else: its labels are not this \
                    platform's";
         return Some(Blocked::new(what, why, "rename the node in the spec"));
+    }
+
+    if facts.maintenance() == Some(LOST) {
+        let why = "its site was given up, and it would start with the former database";
+        let hint = format!(
+            "copy the spec with `lost_sites` from a colleague; `ennead site rejoin {}` brings the \
+             site back",
+            node.site
+        );
+        return Some(Blocked::new(what, why, hint));
     }
 
     if facts.status == "deleting" {

@@ -21,7 +21,8 @@
 //!
 //! `update_and_maintenance.rs` plans operations that take one node after another out of use:
 //! maintenance, updates and other server types. `disaster_recovery.rs` plans the recovery of lost
-//! data. Both build their steps with `sequence.rs`.
+//! data, `lost_site.rs` how one site goes on alone, and `rejoin_site.rs` how another returns. All
+//! build their steps with `sequence.rs`.
 //!
 //! Pure: the same input gives the same plan. A node that does not answer gets only a step that
 //! waits until it can be reached; the next plan decides what it needs. So the response to every
@@ -39,6 +40,7 @@ mod firewalls;
 mod health_gates;
 mod hold;
 mod ips_dns_and_volumes;
+pub mod lost_site;
 mod move_volumes;
 mod nodes;
 pub mod objects;
@@ -46,6 +48,7 @@ mod order;
 mod placed_volumes;
 mod placement;
 mod price;
+pub mod rejoin_site;
 mod remove_components;
 mod render;
 mod retire_or_replace;

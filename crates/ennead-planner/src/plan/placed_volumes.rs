@@ -69,7 +69,11 @@ impl<'a> Placement<'a> {
 
         for group in fleet.volume_groups() {
             let Some(best) = self.workers_for(&group).first().copied() else {
-                blocked.extend(group.iter().map(|volume| self.stranded(volume, &group)));
+                // Its applications wait for the site.
+                let mut lost = fleet.lost_sites.iter().filter_map(|site| fleet.sites.get(site));
+                if lost.all(|site| site.location != self.location(&group)) {
+                    blocked.extend(group.iter().map(|volume| self.stranded(volume, &group)));
+                }
                 continue;
             };
             for name in group {

@@ -3,7 +3,7 @@
 //! Each step belongs to a task of one node, and its ID is `NODE/WHAT`. If a task has several steps,
 //! `WHAT` tells them apart by a suffix after a slash.
 
-use ennead_components::{ComponentAction, Context};
+use ennead_components::{Component, ComponentAction, Context, order_for};
 use ennead_model::plan::PLAN_FORMAT_VERSION;
 use ennead_model::{
     Blocked, CloudAction, ComponentName, Fleet, Gate, Node, NodeAction, NodeName, NodeOrder,
@@ -12,6 +12,7 @@ use ennead_model::{
 
 use super::PlanInput;
 use super::placed_volumes::Placement;
+use super::step::REACH_S;
 
 /// Timeout in seconds for a small change in the cloud.
 pub(super) const SHORT_S: u32 = 60;
@@ -57,6 +58,8 @@ pub(super) struct Steps<'a> {
     /// Where the volumes of applications are after the steps so far.
     pub(super) volumes: Placement<'a>,
     list: Vec<Step>,
+    /// The index of the first step that the next one may wait for.
+    branch: usize,
     pub(super) blocked: Vec<Blocked>,
 }
 
@@ -69,6 +72,7 @@ impl<'a> Steps<'a> {
             why: String::new(),
             volumes: Placement::of(input),
             list: Vec::new(),
+            branch: 0,
             blocked: Vec::new(),
         }
     }
@@ -128,6 +132,29 @@ impl<'a> Steps<'a> {
         self.push(node, what, StepAction::Cloud { action }, risk, timeout_s)
     }
 
+    /// Adds a step that sends a component's order, unless the node has it already.
+    pub(super) fn converge(&mut self, node: &Node, what: &str, component: &Component) {
+        let mut order = order_for(component, &self.context, node);
+        order.digest = order.digest_with(self.input.fingerprints).ok();
+        order.generation = self.generation;
+
+        let instance = self.input.inventory.observation(node.name.as_str(), component.name);
+        if !instance.is_some_and(|it| it.applied == order.digest && it.drift.is_empty()) {
+            self.send(node, what, order);
+        }
+    }
+
+    /// Adds a step that waits until a node answers.
+    pub(super) fn reach(&mut self, node: &Node) {
+        let action = StepAction::Reach { node: node.name.clone() };
+        self.push(node, "reach", action, Risk::None, REACH_S);
+    }
+
+    /// Begins another sequence, which runs beside the steps so far.
+    pub(super) fn branch(&mut self) {
+        self.branch = self.list.len();
+    }
+
     pub(super) fn first(&mut self) -> Option<Added<'_>> {
         self.list.first_mut().map(Added)
     }
@@ -141,7 +168,7 @@ impl<'a> Steps<'a> {
         deadline_s: u32,
     ) -> Added<'_> {
         let task = what.split('/').next().unwrap_or(what);
-        let previous = self.list.last().map(|step| step.id.clone());
+        let previous = self.list[self.branch..].last().map(|step| step.id.clone());
 
         let index = self.list.len();
         self.list.push(Step {

@@ -7,10 +7,10 @@ use ennead_model::{CloudAction, ComponentName, NodeName, Notice, Risk, Step, Ste
 const SMALL_OBJECT_S: u32 = 120;
 /// Timeout in seconds for creating or starting a server, or attaching something to it. Users of the
 /// cloud report that each can take minutes.
-const SERVER_S: u32 = 600;
+pub(super) const SERVER_S: u32 = 600;
 /// Timeout in seconds for a node to answer over SSH. This includes booting and cloud-init's first
 /// run.
-const REACH_S: u32 = 300;
+pub(super) const REACH_S: u32 = 300;
 /// Timeout in seconds for gates. The member that was changed last may have to catch up.
 pub(super) const GATES_S: u32 = 600;
 

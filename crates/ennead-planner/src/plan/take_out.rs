@@ -2,9 +2,7 @@
 //! their order.
 
 use ennead_components::postgres::HandOver;
-use ennead_components::{
-    Subject, keepalived, kubernetes, metrics, order_for, postgres, prometheus,
-};
+use ennead_components::{Subject, keepalived, kubernetes, metrics, postgres, prometheus};
 use ennead_model::{CloudAction, ComponentName, Inventory, Node, NodeAction, NodeName, components};
 
 use super::sequence::{Added, Gates, SHORT_S, Steps};
@@ -100,23 +98,12 @@ impl<'a> Steps<'a> {
     /// Configures whether Patroni may make the node the primary: not while `fleet.maintenance`
     /// contains it.
     pub(super) fn set_failover(&mut self, node: &Node) {
-        if !node.components.contains(components::POSTGRES) || !self.answers(&node.name) {
-            return;
-        }
-
-        let mut order = order_for(&postgres::COMPONENT, &self.context, node);
-        order.digest = order.digest_with(self.input.fingerprints).ok();
-        order.generation = self.generation;
-
-        let instance = self.input.inventory.observation(node.name.as_str(), components::POSTGRES);
-        let is_applied =
-            instance.is_some_and(|it| it.applied == order.digest && it.drift.is_empty());
-        if !is_applied {
-            self.send(node, "set-failover", order);
+        if node.components.contains(components::POSTGRES) && self.answers(&node.name) {
+            self.converge(node, "set-failover", &postgres::COMPONENT);
         }
     }
 
-    fn label(&mut self, node: &Node, what: &str, operation: Option<&str>) -> Added<'_> {
+    pub(super) fn label(&mut self, node: &Node, what: &str, operation: Option<&str>) -> Added<'_> {
         let action = CloudAction::SetMaintenance {
             server: node.name.to_string(),
             operation: operation.map(str::to_owned),

@@ -2,19 +2,22 @@
 
 use std::fmt::Write as _;
 
-use camino::Utf8PathBuf;
+use camino::Utf8Path;
 use ennead_components::Options;
 use ennead_components::kubernetes::minor::{self, Minor};
 use ennead_executor::walk::{StepResult, WalkReport};
-use ennead_model::{Catalogue, Fleet, Known, NodeName, Plan};
+use ennead_model::{Catalogue, Fleet, Known, NodeName, Plan, SiteName};
 use ennead_planner::plan::{
-    PlanInput, maintenance_plan, next_plan, node_by_node, promote_plan, recover_etcd_plan,
-    render_plan, replace_plan, restore_plan, rounds_max, switchover_plan, update_plan, whole_plan,
+    PlanInput, lost_site, maintenance_plan, next_plan, node_by_node, promote_plan,
+    recover_etcd_plan, rejoin_site, render_plan, replace_plan, restore_plan, rounds_max,
+    switchover_plan, update_plan, whole_plan,
 };
 use ennead_spec::parse_spec;
 use toml::{Table, Value};
 
 use crate::simulation::{Operator, run};
+
+const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 type CommandOutput = Result<String, Box<dyn std::error::Error>>;
 
@@ -22,6 +25,8 @@ type CommandOutput = Result<String, Box<dyn std::error::Error>>;
 pub(crate) struct Storyteller {
     document: Table,
     operator: Operator,
+    /// The whole fleet, while the operator's lacks a site.
+    with_lost_sites: Option<Fleet>,
 }
 
 impl Default for Storyteller {
@@ -29,7 +34,7 @@ impl Default for Storyteller {
         let fleet = Fleet::default();
         let components = ennead_components::ALL.to_vec();
         let operator = Operator::new(fleet, Options::default(), components);
-        Self { document: Table::new(), operator }
+        Self { document: Table::new(), operator, with_lost_sites: None }
     }
 }
 
@@ -39,8 +44,7 @@ impl Storyteller {
         let words: Vec<&str> = command.split_whitespace().collect();
         match words.as_slice() {
             ["spec", path] => {
-                let root = Utf8PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
-                let text = ennead_host::files::read_text(&root.join(path))?;
+                let text = ennead_host::files::read_text(&Utf8Path::new(ROOT).join(path))?;
                 self.document = text.ok_or("there is no such file")?.parse()?;
                 return self.read_spec();
             }
@@ -99,6 +103,7 @@ impl Storyteller {
             ["switchover" | "promote", node, "while", late, "is", "late"] => {
                 return self.plan_while_late(words[0], &NodeName::new(*node)?, late);
             }
+            ["site", words @ ..] => return self.site(words),
             ["recover-etcd", node] => {
                 let node = NodeName::new(*node)?;
                 return self.operate(|input| recover_etcd_plan(input, &node), at_once);
@@ -106,6 +111,44 @@ impl Storyteller {
             _ => {}
         }
         self.change_world(&words).map(|()| String::new())
+    }
+
+    fn site(&mut self, words: &[&str]) -> CommandOutput {
+        match words {
+            ["promote", site, "with", node] => self.promote_site(&site.parse()?, &node.parse()?),
+            ["rejoin", site] => self.rejoin_site(&site.parse()?),
+            _ => Err(format!("unknown command {words:?}").into()),
+        }
+    }
+
+    fn promote_site(&mut self, site: &SiteName, node: &NodeName) -> CommandOutput {
+        let input = |plan: fn(&PlanInput<'_>, &SiteName) -> Plan| {
+            self.operate(|it| plan(it, site), at_once)
+        };
+        let refused = self.decide(|it| Plan {
+            blocked: Vec::from_iter(lost_site::still_serves(it, site)),
+            ..lost_site::fence_plan(it, site)
+        });
+        if !refused.blocked.is_empty() {
+            return Ok(render_plan(&refused));
+        }
+
+        let mut output = input(lost_site::fence_plan)? + &input(lost_site::label_plan)?;
+        let successor = Some(lost_site::Successor { node, has_fetched: true });
+        output += &self.operate(|it| lost_site::take_over_plan(it, site, successor), at_once)?;
+
+        let mut whole = self.operator.fleet.clone();
+        whole.lost_sites = whole.sites_except(site);
+        self.operator.fleet = whole.without(&whole.lost_sites);
+        self.with_lost_sites = Some(whole);
+        Ok(output + &self.up(false)?)
+    }
+
+    fn rejoin_site(&mut self, site: &SiteName) -> CommandOutput {
+        self.read_spec()?;
+        let cleared =
+            self.operate(|it| rejoin_site::clear_plan(it, site), at_once)? + &self.up(false)?;
+        Ok(cleared + &self.operate(|it| rejoin_site::finish_plan(it, site), at_once)?)
     }
 
     /// Plans a switchover or a promotion to a node, while the database on another node has not
@@ -164,13 +207,19 @@ impl Storyteller {
 
         if let Some(spec) = parsed.spec {
             self.operator.fleet = spec.fleet;
+            self.with_lost_sites = None;
             self.operator.options = spec.options;
         }
         Ok(output)
     }
 
     fn decide(&self, decide: impl FnOnce(&PlanInput<'_>) -> Plan) -> Plan {
-        self.operator.decide(&self.operator.world.inventory(), decide)
+        let mut inventory = self.operator.world.inventory();
+        if let Some(whole) = &self.with_lost_sites {
+            lost_site::hide_lost(whole, &mut inventory.cloud);
+            inventory.nodes.retain(|name, _| self.operator.fleet.nodes.contains_key(name));
+        }
+        self.operator.decide(&inventory, decide)
     }
 
     fn up(&self, may_switch_off: bool) -> CommandOutput {

@@ -8,6 +8,7 @@ mod connection_limits;
 mod effects;
 mod interrupt;
 mod lock;
+mod lost_sites;
 mod net;
 mod offline_cache;
 mod out_of_use;
@@ -118,7 +119,7 @@ impl Session {
     /// Reads and checks the spec, opens the vault, and finds the endpoint and token. The session
     /// must send no secrets: those that the vault lacks are made up, and not saved.
     pub async fn open(global: &Global) -> Result<Self, CommandError> {
-        Self::open_with(global, Purpose::Look).await
+        Self::open_with(global, Purpose::Look).await.map(Self::without_lost_sites)
     }
 
     /// Like [`Session::open`], for commands that send secrets: saves new ones and renews
@@ -129,7 +130,7 @@ impl Session {
 
     /// Like [`Session::open_to_change`], but with `dry_run` it writes nothing.
     pub async fn open_to_plan(global: &Global, dry_run: bool) -> Result<Self, CommandError> {
-        Self::open_with(global, if dry_run { Purpose::Plan } else { Purpose::Change }).await
+        Self::open_with_lost_sites(global, dry_run).await.map(Self::without_lost_sites)
     }
 
     /// Like [`Session::open`], but accepts a vault with other secrets, because deleting the
@@ -284,6 +285,7 @@ impl Session {
 
     /// Uses the cloud's response, unless the platform has different secrets from this vault.
     fn accept(&self, mut cloud: CloudInventory) -> Result<Inventory, CommandError> {
+        self.hide_lost_sites(&mut cloud)?;
         self.require_version(&cloud)?;
         // Commands that only look do no harm, nor do emergencies that leave the vault alone.
         if matches!(self.global.version_rule, VersionRule::Same | VersionRule::Upgrade) {

@@ -29,7 +29,7 @@ impl OperatorVault {
     pub fn of(global: &Global, spec: &Spec) -> Self {
         Self {
             files: VaultFiles::beside(&global.spec, &paths::config_home()),
-            wanted: Requirements::of(&spec.fleet, &spec.options),
+            wanted: Requirements::of(spec.whole_fleet(), &spec.options),
         }
     }
 

@@ -83,6 +83,18 @@ pub(crate) enum DrillCommand {
         #[command(flatten)]
         output: Output,
     },
+    /// Cut power to all sites but one, promote that one, and bring the others back
+    ///
+    /// Like a real loss of those sites, it loses their last commits, also those of applications.
+    SitePromotion {
+        /// Site that goes on; default: the first outside the home site
+        #[arg(long, value_parser = SiteName::from_str)]
+        site: Option<SiteName>,
+        #[command(flatten)]
+        limit: LimitOption,
+        #[command(flatten)]
+        output: Output,
+    },
     /// Cut power to a worker that runs an application
     AppNodeLoss {
         /// Application that receives the requests; default: the first with a route

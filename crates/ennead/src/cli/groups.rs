@@ -11,7 +11,7 @@ const GROUPS: [(&str, &[&str]); 8] = [
         &["psql", "database", "backup", "restore", "volume", "redis-cli", "supabase"],
     ),
     ("Monitor", &["status", "console", "events", "logs", "alerts"]),
-    ("Maintain and rehearse", &["node", "drill"]),
+    ("Maintain and rehearse", &["node", "site", "drill"]),
     ("Control access", &["people", "secret", "cert", "vpn", "audit"]),
     ("Troubleshoot", &["diagnose", "ssh", "kubectl"]),
     ("Set up your shell", &["completions"]),

@@ -28,13 +28,14 @@ const REBOOT: &str = "`ennead node update` reboots the nodes that need it; for a
     `ennead node maintenance NODE --end`";
 
 /// The commands that destroy data, and therefore have no `--yes`.
-const NEED_A_NAME: [&str; 8] = [
+const NEED_A_NAME: [&str; 9] = [
     "down",
     "restore",
     "database drop",
     "database promote",
     "node recover-etcd",
     "secret remove",
+    "site promote",
     "supabase import",
     "volume move",
 ];

@@ -21,6 +21,7 @@ pub(crate) mod nodes;
 pub(crate) mod people;
 pub(crate) mod period;
 pub(crate) mod secrets;
+pub(crate) mod site;
 mod versions;
 pub(crate) mod volume;
 pub(crate) mod vpn;
@@ -120,7 +121,8 @@ impl GlobalArgs {
         let Self { spec, endpoint, lab, lab_state, verbose } = self;
         let build = Build { version: VERSION, source: env!("ENNEAD_SOURCE") };
         let version_rule = command.version_rule();
-        let needs_alert_rules = matches!(command, Command::Up(_) | Command::Deploy(_));
+        let needs_alert_rules =
+            matches!(command, Command::Up(_) | Command::Deploy(_) | Command::Site(_));
         Global { spec, endpoint, lab, lab_state, verbose, build, version_rule, needs_alert_rules }
     }
 }
@@ -189,6 +191,9 @@ pub(crate) enum Command {
     /// Update, drain, reinstall and repair nodes
     #[command(subcommand)]
     Node(NodeCommand),
+    /// Let one site serve alone after another is lost, or bring that one back
+    #[command(subcommand)]
+    Site(site::SiteCommand),
     /// Delete the platform and all its data
     Down(DownArgs),
     /// Manage VPN access to the private networks

@@ -45,6 +45,8 @@ impl Command {
             Self::Plan(_) => Any,
             // It must always be possible to stop paying.
             Self::Down(_) => Any,
+            // These run `up`.
+            Self::Site(_) => Same,
             Self::Up(_) => Upgrade,
             Self::Restore(_) => Emergency,
             Self::Deploy(_) | Self::Drill(_) => Same,

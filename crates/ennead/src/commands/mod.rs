@@ -31,6 +31,7 @@ pub(crate) mod people;
 pub(crate) mod plan;
 pub(crate) mod redis_cli;
 pub(crate) mod secrets;
+pub(crate) mod site;
 pub(crate) mod ssh;
 pub(crate) mod status;
 pub(crate) mod supabase;

@@ -4,7 +4,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use ennead_host::clock;
+use ennead_model::inventory::LOST;
 use ennead_model::{ComponentName, Inventory, Node, NodeFacts, NodeName, Role, components};
+use ennead_planner::plan::rejoin_site::REJOIN;
 use ennead_planner::plan::{MAINTENANCE, RETIREMENT, UPDATE, UPGRADE};
 use ennead_platform::alerts::{self, Alert};
 use ennead_platform::session::Session;
@@ -211,6 +213,9 @@ fn print(status: &Status) {
     if let Some(other) = &status.other_version {
         ui::line(format!("{}: {other}", ui::paint("other version", Tone::Warn)));
     }
+    for sentence in &status.lost_sites {
+        ui::line(format!("{}: {sentence}", ui::paint("lost site", Tone::Warn)));
+    }
     print_updates(&status.nodes);
     print_warnings(status);
     supabase::warnings(&status.open_objects).for_each(ui::line);
@@ -256,6 +261,8 @@ fn print_maintenance(node: &NodeStatus) {
                     .to_owned()
             }
             UPGRADE => "for a new version of Kubernetes; `ennead up` finishes that".to_owned(),
+            LOST => "because its site was given up; this spec lacks `lost_sites`".to_owned(),
+            REJOIN => format!("until `ennead site rejoin {}` has finished", node.site),
             other => {
                 format!("for a {other}; if that was interrupted, run the same command again")
             }

@@ -1,4 +1,4 @@
-//! Attaching servers to networks.
+//! Attaching servers to networks, and detaching them.
 
 use std::net::Ipv4Addr;
 
@@ -76,6 +76,28 @@ impl State {
         let change = Change::Attach(server, wish.network);
         let lane = Lane::Server(server);
         Ok(self.begin("attach_to_network", &resources, lane, effects, change, moment))
+    }
+
+    /// Detaches a server from a network.
+    ///
+    /// # Errors
+    /// `not_found`, `locked`, `conflict`, `invalid_input`.
+    pub fn detach_server(
+        &mut self,
+        server: u64,
+        network: u64,
+        moment: &Moment<'_>,
+    ) -> Result<Action, Refusal> {
+        let record = self.unlocked_server(server)?;
+        self.network_at_rest(network)?;
+        if record.attachments.iter().all(|place| place.network != network) {
+            return Err(Refusal::invalid("network", "the server is not attached to it"));
+        }
+
+        let resources = [("server", server), ("network", network)];
+        let (lane, effects) = (Lane::Server(server), vec![Effect::Detach(server, network)]);
+        let change = Change::Detach(server, network);
+        Ok(self.begin("detach_from_network", &resources, lane, effects, change, moment))
     }
 
     fn check_attachable(&self, record: &ServerRecord, network: &Network) -> Result<(), Refusal> {

@@ -121,6 +121,13 @@ impl State {
             CloudAction::DeleteAlias { zone, name } => {
                 Ok(self.zone(zone)?.aliases.remove(name).is_some())
             }
+            CloudAction::SetOnlyAddress { address } => {
+                let only = self.cloud.floating_ips.get(&address.floating_ip);
+                let only = Vec::from_iter(only.map(|it| it.ip.to_string()));
+                let records = self.zone(&address.zone)?.records.get_mut(&address.name);
+                let records = records.ok_or_else(|| missing("DNS name", &address.name))?;
+                Ok(std::mem::replace(&mut records.addresses, only.clone()) != only)
+            }
             CloudAction::SetRecordsTtl { zone, name, ttl_s } => {
                 let records = self.zone(zone)?.records.get_mut(name);
                 let missing = || EffectError::new(format!("there is no {name} in {zone}"));

@@ -54,6 +54,9 @@ impl State {
             CloudAction::CreateServer { .. } => self.create_server(action),
             CloudAction::RebuildServer { name, labels, .. } => self.rebuild_server(name, labels),
             CloudAction::AttachNetwork { server, network, ip } => self.attach(server, network, *ip),
+            CloudAction::DetachNetwork { server, .. } => {
+                Ok(!std::mem::take(&mut self.server(server)?.private_ips).is_empty())
+            }
             CloudAction::PowerOn { server } | CloudAction::AwaitMigration { server } => {
                 let server = self.server(server)?;
                 Ok(std::mem::replace(&mut server.status, "running".to_owned()) != "running")

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use ennead_components::{InstanceStatus as _, base};
+use ennead_model::inventory::LOST;
 use ennead_model::outcome::REPORT_FORMAT_VERSION;
 use ennead_model::{
     ActionReport, ComponentName, Condition, Digest, Fingerprints, Health, Known, NodeAction,
@@ -63,7 +64,9 @@ impl State {
 
     pub(super) fn check_runs(&self, node: &NodeName) -> Result<(), EffectError> {
         let server = self.cloud.servers.get(node.as_str());
-        let runs = server.is_some_and(|s| s.is_running() && !s.private_ips.is_empty());
+        let is_ready =
+            |it: &ServerFacts| !it.private_ips.is_empty() || it.maintenance() == Some(LOST);
+        let runs = server.is_some_and(|it| it.is_running() && is_ready(it));
         if !runs || self.silent.contains(node) {
             return Err(EffectError::new(format!("{node} does not answer")));
         }
@@ -165,7 +168,9 @@ impl State {
     }
 
     pub(super) fn works(&self, component: &ComponentName, node: &NodeName) -> bool {
-        let runs = self.cloud.servers.get(node.as_str()).is_some_and(ServerFacts::is_running);
+        let server = self.cloud.servers.get(node.as_str());
+        // Services wait for the private address.
+        let runs = server.is_some_and(|it| it.is_running() && !it.private_ips.is_empty());
         let instance = self.instance(component, node);
         runs && instance.is_some_and(|i| i.started && !i.broken && !i.restarting)
     }

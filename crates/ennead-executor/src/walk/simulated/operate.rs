@@ -72,8 +72,9 @@ impl State {
             _ => {}
         }
 
+        // Both clusters have the same actions.
         if let Some(etcd::Action::ContinueAlone(_)) =
-            etcd::Action::from_node_action(component, action)
+            etcd::Action::from_node_action(components::ETCD, action)
         {
             self.continue_with(component, host);
         }

@@ -94,7 +94,7 @@ fn show_survival(spec: &Spec, args: &CheckArgs) -> Result<(), CommandError> {
     if args.json {
         ui::json(&survival);
     } else {
-        survive::print(&survival);
+        survive::print(spec, &survival);
     }
     Ok(())
 }

@@ -1,5 +1,6 @@
 //! `ennead check --survive`: shows which failures the layout survives.
 
+use ennead_planner::plan::lost_site::lacks;
 use ennead_planner::survive::{Kept, Matrix, Outcome, Survival, survive};
 use ennead_platform::survival::layout;
 use ennead_spec::{Promise, Spec};
@@ -13,7 +14,7 @@ pub(super) fn compute(spec: &Spec) -> Result<Survival, CommandError> {
 }
 
 /// Prints the promises that hold, those that do not, and what each kind of loss does to services.
-pub(super) fn print(survival: &Survival) {
+pub(super) fn print(spec: &Spec, survival: &Survival) {
     let promises = worth_saying(survival);
     let (kept, broken): (Vec<&Kept>, Vec<&Kept>) = promises.iter().partition(|it| it.kept);
 
@@ -47,8 +48,27 @@ pub(super) fn print(survival: &Survival) {
     ui::line(
         "Each cell is the worst case, and its time an upper limit. `ennead drill` measures it.",
     );
+    by_hand(spec, survival);
     ui::line("");
     losses(survival);
+}
+
+/// Names the commands for the cells that say "by hand".
+fn by_hand(spec: &Spec, survival: &Survival) {
+    let mut cells = survival.matrix.rows.iter().flat_map(|row| &row.cells);
+    if !cells.any(|cell| matches!(cell.outcome, Outcome::ByHand | Outcome::DataLost { .. })) {
+        return;
+    }
+
+    if let Some(larger) = &survival.larger_site
+        && let Some(other) = spec.fleet.sites_except(larger).first()
+        && lacks(&spec.fleet, &spec.options, other).is_empty()
+    {
+        ui::line(format!("By hand, without {larger}: `ennead site promote {other}`."));
+    }
+    ui::line(
+        "By hand, without most servers: `ennead node recover-etcd`, `ennead database promote`.",
+    );
 }
 
 /// Prints what each store can lose.

@@ -6,10 +6,10 @@ mod gray;
 mod load;
 
 use ennead_drill::drills::apps::{self, Scenario};
-use ennead_drill::drills::{cache, control, entry, soak, update};
+use ennead_drill::drills::{cache, control, entry, promotion, soak, update};
 use ennead_drill::{
     ALL, APP_NODE_LOSS, CACHE_NODE_LOSS, CONTROL_NODE_LOSS, DEPLOY_UNDER_LOAD, Drill, LB_LOSS,
-    SITE_ENTRY_LOSS, Summary, list,
+    SITE_ENTRY_LOSS, SITE_PROMOTION, Summary, list,
 };
 use ennead_platform::Global;
 use ennead_platform::operation::confirm;
@@ -28,7 +28,7 @@ pub(crate) async fn run(
 ) -> Result<Exit, CommandError> {
     // `all` lists its cases before it asks.
     if !yes && !matches!(command, DrillCommand::List { .. } | DrillCommand::All(_)) {
-        confirm_outside_the_lab(global)?;
+        confirm_outside_the_lab(global, command)?;
     }
     if let Some((asked, options)) = command.asked() {
         return database::run(global, &asked, options.json).await;
@@ -46,6 +46,10 @@ pub(crate) async fn run(
         }
         DrillCommand::SiteEntryLoss { site, limit, output } => {
             entry::run(global, limit.apply_to(SITE_ENTRY_LOSS), site.as_ref(), show(output)).await
+        }
+        DrillCommand::SitePromotion { site, limit, output } => {
+            let drill = limit.apply_to(SITE_PROMOTION);
+            Box::pin(promotion::run(global, &drill, site.as_ref(), show(output))).await
         }
         DrillCommand::ControlNodeLoss { target, limit, output } => {
             control::run(global, &limit.apply_to(CONTROL_NODE_LOSS), target.as_ref(), show(output))
@@ -78,7 +82,7 @@ pub(crate) async fn run(
     }
 }
 
-fn confirm_outside_the_lab(global: &Global) -> Result<(), CommandError> {
+fn confirm_outside_the_lab(global: &Global, command: &DrillCommand) -> Result<(), CommandError> {
     let (spec, _) = check_spec(&global.spec)?.accepted()?;
     let is_lab = global.endpoint.is_none() && spec.cloud.is_lab();
     // A drill that is not allowed says so itself.
@@ -87,6 +91,9 @@ fn confirm_outside_the_lab(global: &Global) -> Result<(), CommandError> {
     }
 
     ui::say(format!("This drill disrupts {}, which is not in the lab.", spec.platform));
+    if matches!(command, DrillCommand::SitePromotion { .. }) {
+        ui::say("It is down for minutes, and its applications lose their last commits.");
+    }
     confirm(&spec.platform)
 }
 

@@ -1,0 +1,44 @@
+//! Makes commands work as if the sites that were given up did not exist.
+
+use ennead_model::CloudInventory;
+use ennead_model::inventory::LOST;
+use ennead_planner::plan::lost_site::{hide_lost, lost_site_of};
+use ennead_planner::plan::rejoin_site::REJOIN;
+use ennead_terminal::error::CommandError;
+
+use super::{Purpose, Session};
+use crate::Global;
+
+impl Session {
+    /// Like [`Session::open_to_plan`], but with the nodes and servers of lost sites.
+    pub async fn open_with_lost_sites(
+        global: &Global,
+        dry_run: bool,
+    ) -> Result<Self, CommandError> {
+        Self::open_with(global, if dry_run { Purpose::Plan } else { Purpose::Change }).await
+    }
+
+    pub(super) fn without_lost_sites(mut self) -> Self {
+        self.spec.leave_out_lost_sites();
+        self
+    }
+
+    /// Fails before a change if a site is lost only according to the spec: the change would cut it
+    /// off while it may serve.
+    pub(super) fn hide_lost_sites(&self, cloud: &mut CloudInventory) -> Result<(), CommandError> {
+        let Some(whole) = &self.spec.with_lost_sites else { return Ok(()) };
+
+        for (name, server) in cloud.servers.iter().filter(|_| self.purpose == Purpose::Change) {
+            if let Some(site) = lost_site_of(&whole.lost_sites, server)
+                && !matches!(server.maintenance(), Some(LOST | REJOIN))
+            {
+                let message = format!("the spec calls {site} lost, but {name} is not given up");
+                return Err(CommandError::blocked(message)
+                    .hint("if `ennead site promote` was interrupted, run it again")
+                    .hint(format!("if {site} has rejoined, remove `lost_sites` from the spec")));
+            }
+        }
+        hide_lost(whole, cloud);
+        Ok(())
+    }
+}
