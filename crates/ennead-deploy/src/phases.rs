@@ -37,7 +37,10 @@ pub async fn plan<'s>(
     options: Options<'_>,
     begun: Timestamp,
 ) -> Result<DeployPlan<'s>, CommandError> {
-    let apps = choose(session.spec(), options.apps)?;
+    let mut apps = choose(session.spec(), options.apps)?;
+    if options.apps.is_empty() {
+        volumes::skip_stranded(session, &mut apps).await?;
+    }
     refuse_unsafe_sign_in(session, &apps)?;
     list_new_secrets(session.vault(), &apps, begun, options.dry_run);
     let plan = DeployPlan::new(session, apps)?;

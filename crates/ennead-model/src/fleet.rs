@@ -212,6 +212,13 @@ impl Fleet {
         left
     }
 
+    /// Returns the lost site in a location, unless another site there is left.
+    pub fn lost_site_in(&self, location: &str) -> Option<&SiteName> {
+        let there = || self.sites.values().filter(|site| site.location == location);
+        let are_lost = there().all(|site| self.lost_sites.contains(&site.name));
+        there().next().filter(|_| are_lost).map(|site| &site.name)
+    }
+
     /// Returns all sites but one.
     pub fn sites_except(&self, site: &SiteName) -> BTreeSet<SiteName> {
         self.sites.keys().filter(|other| *other != site).cloned().collect()

@@ -44,6 +44,9 @@ pub async fn prepare_all(
 
 /// Returns whether there was something to do.
 async fn prepare(session: &Session, found: &Found, restores: bool) -> Result<bool, CommandError> {
+    if found.lost_site.is_some() {
+        return Ok(false);
+    }
     let name = &found.name;
     let Some((worker, status)) = found.worker.as_ref().zip(found.status.as_ref()) else {
         return Err(CommandError::failed(format!("no worker reports the volume {name}"))

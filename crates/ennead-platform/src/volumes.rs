@@ -7,10 +7,11 @@ use ennead_components::volume_backup::{Backup, Kind, Restore};
 use ennead_components::volumes::{self, State, Status};
 use ennead_components::{COPY_DEADLINE_S, backup};
 use ennead_host::{Agent, Command, Host as _, clock};
-use ennead_model::{App, CloudInventory, Fleet, NodeName, VolumeName};
+use ennead_model::{App, CloudInventory, Fleet, NodeName, SiteName, VolumeName};
 use ennead_planner::plan::objects::volume_name;
 use ennead_terminal::error::{CommandError, OrExit as _, chain};
 use ennead_terminal::exit_code::Exit;
+use ennead_terminal::ui;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use serde::Serialize;
@@ -35,12 +36,22 @@ pub struct Found {
     pub worker: Option<NodeName>,
     /// `None` if no worker answers for it.
     pub status: Option<Status>,
+    /// Its site, if that was given up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub lost_site: Option<SiteName>,
 }
 
 impl Found {
     /// Returns the worker on which its files can be read.
     pub fn open_on(&self) -> Result<&NodeName, CommandError> {
         let name = &self.name;
+        if let Some(site) = &self.lost_site {
+            return Err(CommandError::blocked(format!(
+                "the volume {name} is in the lost site {site}"
+            ))
+            .hint("see docs/guide/restore.md#the-larger-site-is-lost"));
+        }
+
         let (why, hint) = match (&self.worker, self.status.as_ref().map(|it| &it.state)) {
             (Some(worker), Some(State::Mounted | State::Restoring)) => return Ok(worker),
             (Some(worker), Some(State::Unavailable(why))) => {
@@ -100,7 +111,22 @@ async fn find_in(session: &Session, cloud: &CloudInventory, name: &VolumeName) -
         volumes::statuses(&host).await.ok()?.into_iter().find(|status| status.name == *name)
     };
     let status = clock::patiently(clock::timeout(ANSWER_MAX, ask)).await.flatten();
-    Found { name: name.clone(), size_gb: facts.map(|it| it.size_gb), worker, status }
+    let lost_site = facts.and_then(|it| session.spec().fleet.lost_site_in(&it.location)).cloned();
+    Found { name: name.clone(), size_gb: facts.map(|it| it.size_gb), worker, status, lost_site }
+}
+
+/// Leaves out the applications with a volume in a lost site, and says so.
+pub async fn skip_stranded(session: &Session, apps: &mut Vec<&App>) -> Result<(), CommandError> {
+    if session.spec().fleet.lost_sites.is_empty() {
+        return Ok(());
+    }
+    for Found { name, lost_site, .. } in find_all(session).await? {
+        let Some(site) = lost_site else { continue };
+        for app in apps.extract_if(.., |app| app.volumes.contains_key(&name)) {
+            ui::say(format!("{} is left out, because its volume {name} is in {site}.", app.name));
+        }
+    }
+    Ok(())
 }
 
 /// Fails unless the volumes of these applications are ready for them. Only `up` buys one.

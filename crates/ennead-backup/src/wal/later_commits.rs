@@ -57,7 +57,8 @@ pub async fn position(host: &dyn Host) -> Result<Option<Position>, ComponentErro
     parsed.map_err(|error| failure(format!("the replica's position cannot be read: {error}")))
 }
 
-/// Fetches the WAL after a replica's position, from repositories with these numbers and names.
+/// Fetches the WAL after a replica's position, from repositories with these numbers and names. It
+/// adds to what was fetched since [`discard`], because a repository may be gone by now.
 ///
 /// # Errors
 /// The node does not answer.
@@ -68,8 +69,7 @@ pub async fn fetch(
     repositories: Vec<(usize, String)>,
     from: Position,
 ) -> Result<Later, ComponentError> {
-    host.run_ok(&discard()).await?;
-    host.run_ok(&Command::new("mkdir").arg(FETCHED).user(USER)).await?;
+    host.run_ok(&Command::new("mkdir").args(["--parents", FETCHED]).user(USER)).await?;
     let mut archive = Archive { host, stanza, repositories, unreadable: Vec::new() };
 
     // The lost site may have had a failover that this replica has missed.
@@ -131,6 +131,11 @@ struct Archive<'a> {
 impl Archive<'_> {
     /// Fetches a file from the first repository that has it. Returns whether one has.
     async fn get(&mut self, file: &str) -> Result<bool, ComponentError> {
+        let path = format!("{FETCHED}/{file}");
+        if self.host.facts(path.as_str().into()).await?.is_some() {
+            return Ok(true);
+        }
+
         for (number, name) in &self.repositories {
             if self.unreadable.iter().any(|(other, _)| other == name) {
                 continue;
@@ -138,7 +143,7 @@ impl Archive<'_> {
 
             let options = [Store::Disk.option(), format!("--repo={number}")];
             let get = short(self.host, self.stanza, &options).await?.deadline(FETCH_MAX);
-            let get = get.args(["archive-get", file, &format!("{FETCHED}/{file}")]);
+            let get = get.args(["archive-get", file, &path]);
             let why = match self.host.run(&get).await {
                 Ok(output) if output.success() => return Ok(true),
                 Ok(output) if output.status == MISSING => continue,
@@ -147,7 +152,7 @@ impl Archive<'_> {
             };
             self.unreadable.push((name.clone(), why));
             // A part of a segment would replace the replica's own.
-            let remove = Command::new("rm").args(["--force", &format!("{FETCHED}/{file}")]);
+            let remove = Command::new("rm").args(["--force", &path]);
             self.host.run_ok(&remove.user(USER)).await?;
         }
         Ok(false)

@@ -70,8 +70,7 @@ impl<'a> Placement<'a> {
         for group in fleet.volume_groups() {
             let Some(best) = self.workers_for(&group).first().copied() else {
                 // Its applications wait for the site.
-                let mut lost = fleet.lost_sites.iter().filter_map(|site| fleet.sites.get(site));
-                if lost.all(|site| site.location != self.location(&group)) {
+                if fleet.lost_site_in(self.location(&group)).is_none() {
                     blocked.extend(group.iter().map(|volume| self.stranded(volume, &group)));
                 }
                 continue;

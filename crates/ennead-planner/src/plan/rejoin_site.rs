@@ -11,6 +11,7 @@ use ennead_model::inventory::LOST;
 use ennead_model::{Blocked, CloudAction, Node, NodeAction, Plan, SiteName, components};
 
 use super::lost_site::{fence, is_healthy};
+use super::objects::volume_name;
 use super::retire_or_replace::has_a_role;
 use super::sequence::{SHORT_S, Steps};
 use super::step::SERVER_S;
@@ -43,12 +44,32 @@ pub fn clear_plan(input: &PlanInput<'_>, site: &SiteName) -> Plan {
         }
     }
 
+    refuse_inherited_databases(&mut steps, site);
+
     "it joins like a new server".clone_into(&mut steps.why);
     for node in lost {
         steps.branch();
         clear(&mut steps, node);
     }
     steps.plan()
+}
+
+/// A new server takes over the database on its node's volume, and Patroni then rewinds that.
+fn refuse_inherited_databases(steps: &mut Steps<'_>, site: &SiteName) {
+    let PlanInput { fleet, options, inventory, .. } = *steps.input;
+    for volume in postgres::volumes(fleet, &options.postgres) {
+        let name = volume_name(&fleet.platform, &volume.name);
+        if fleet.nodes.get(&volume.node).is_some_and(|node| node.site == *site)
+            && !inventory.cloud.servers.contains_key(volume.node.as_str())
+            && inventory.cloud.volumes.contains_key(&name)
+        {
+            let why =
+                format!("it has the former database of {}, whose server is gone", volume.node);
+            let hint = "to keep its last commits, rename it and remove its labels in the Hetzner \
+                        Console; otherwise delete it there";
+            steps.blocked.push(Blocked::new(format!("volume/{name}"), why, hint));
+        }
+    }
 }
 
 fn clear(steps: &mut Steps<'_>, node: &Node) {

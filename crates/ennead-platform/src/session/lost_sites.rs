@@ -7,7 +7,7 @@ use ennead_planner::plan::rejoin_site::REJOIN;
 use ennead_terminal::error::CommandError;
 
 use super::{Purpose, Session};
-use crate::Global;
+use crate::{Global, VersionRule};
 
 impl Session {
     /// Like [`Session::open_to_plan`], but with the nodes and servers of lost sites.
@@ -28,9 +28,14 @@ impl Session {
     pub(super) fn hide_lost_sites(&self, cloud: &mut CloudInventory) -> Result<(), CommandError> {
         let Some(whole) = &self.spec.with_lost_sites else { return Ok(()) };
 
-        for (name, server) in cloud.servers.iter().filter(|_| self.purpose == Purpose::Change) {
+        let only_looks = self.global.version_rule == VersionRule::Any;
+        for (name, server) in &cloud.servers {
+            // One that rejoins is attached again when `up` adds it.
+            let label = server.maintenance();
+            let is_out =
+                label == Some(LOST) || label == Some(REJOIN) && server.private_ips.is_empty();
             if let Some(site) = lost_site_of(&whole.lost_sites, server)
-                && !matches!(server.maintenance(), Some(LOST | REJOIN))
+                && !(is_out || only_looks)
             {
                 let message = format!("the spec calls {site} lost, but {name} is not given up");
                 return Err(CommandError::blocked(message)

@@ -163,7 +163,7 @@ impl Session {
     pub fn confirm_rolled_out(&self, inventory: &Inventory) -> Result<(), CommandError> {
         let has_former_keys = self.vault.former_operator_key().is_some();
         let has_dropped =
-            self.vault.certificates().any(|leaf| self.spec.fleet.node(leaf.node).is_none());
+            self.vault.certificates().any(|leaf| self.spec.whole_fleet().node(leaf.node).is_none());
         if !self.vault.has_unconfirmed_certificates() && !has_former_keys && !has_dropped {
             return Ok(());
         }
@@ -173,7 +173,7 @@ impl Session {
             let server = inventory.cloud.servers.get(node.as_str());
             inventory.answers(node) && server.is_some_and(|server| server.maintenance().is_none())
         };
-        let everywhere = self.spec.fleet.nodes.keys().all(is_done);
+        let everywhere = self.spec.whole_fleet().nodes.keys().all(is_done);
 
         self.operator_vault.clone().change(|vault, wanted| {
             vault.confirm_rolled_out(&self.vault);

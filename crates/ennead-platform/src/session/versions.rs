@@ -1,10 +1,12 @@
 //! Refuses a command if the platform runs a version of ennead that the command cannot work with.
 
+use std::collections::BTreeMap;
 use std::sync::Once;
 
 use ennead_hcloud::Client;
 use ennead_host::clock;
 use ennead_model::CloudInventory;
+use ennead_model::inventory::{LABEL_MAINTENANCE, LOST};
 use ennead_planner::plan::objects::{LABEL_MANAGED_BY, LABEL_PLATFORM, MANAGED_BY};
 use ennead_planner::version::{Difference, Mismatch, Versions};
 use ennead_spec::Spec;
@@ -20,7 +22,7 @@ impl Session {
     pub(super) fn require_version(&self, cloud: &CloudInventory) -> Result<(), CommandError> {
         static WARNED: Once = Once::new();
 
-        let servers = cloud.servers.values().map(|it| Versions::of_server(&it.labels, None));
+        let servers = cloud.servers.values().filter_map(|it| versions_in_use(&it.labels));
         let Some(mismatch) = Versions::together(servers).and_then(Versions::mismatch) else {
             return Ok(());
         };
@@ -75,9 +77,15 @@ async fn require_without_vault(
 ) -> Result<(), CommandError> {
     let ours = format!("{LABEL_MANAGED_BY}={MANAGED_BY},{LABEL_PLATFORM}={platform}");
     let servers = client.servers(&ours).await.unwrap_or_default();
-    let servers = servers.iter().map(|it| Versions::of_server(&it.labels, None));
+    let servers = servers.iter().filter_map(|it| versions_in_use(&it.labels));
     let mismatch = Versions::together(servers).and_then(Versions::mismatch);
     mismatch.map_or(Ok(()), |mismatch| judge(platform, rule, &mismatch))
+}
+
+/// The servers of a lost site miss upgrades, and get theirs when they rejoin.
+fn versions_in_use(labels: &BTreeMap<String, String>) -> Option<Versions> {
+    let is_lost = labels.get(LABEL_MAINTENANCE).is_some_and(|it| it == LOST);
+    (!is_lost).then(|| Versions::of_server(labels, None))
 }
 
 fn judge(platform: &str, rule: VersionRule, mismatch: &Mismatch) -> Result<(), CommandError> {

@@ -73,19 +73,17 @@ async fn require_newest(
 pub fn warnings(spec: &Spec, inventory: &Inventory) -> Vec<String> {
     let fleet = &spec.fleet;
     let mut warnings = Vec::new();
-    for site in fleet.lost_sites.iter().filter_map(|site| fleet.sites.get(site)) {
-        let name = &site.name;
+    for site in &fleet.lost_sites {
         warnings
-            .push(format!("the platform runs without {name}, until `ennead site rejoin {name}`"));
-
-        for volume in fleet.app_volumes().into_keys() {
-            let facts = inventory.cloud.volumes.get(&volume_name(&fleet.platform, volume));
-            if facts.is_some_and(|it| it.location == site.location) {
-                warnings.push(format!(
-                    "the volume {volume} is in {name}, so its applications wait; or see \
-                     docs/guide/storage.md#move-to-another-location"
-                ));
-            }
+            .push(format!("the platform runs without {site}, until `ennead site rejoin {site}`"));
+    }
+    for volume in fleet.app_volumes().into_keys() {
+        let facts = inventory.cloud.volumes.get(&volume_name(&fleet.platform, volume));
+        if let Some(site) = facts.and_then(|it| fleet.lost_site_in(&it.location)) {
+            warnings.push(format!(
+                "the volume {volume} is in {site}, so its applications wait; or see \
+                 docs/guide/storage.md#move-to-another-location"
+            ));
         }
     }
 

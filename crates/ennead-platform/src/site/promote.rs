@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 
 use ennead_backup::wal::later_commits::{self, Later, Position};
 use ennead_components::backup::{Store, repositories};
-use ennead_model::{Inventory, NodeName, Plan, SiteName, Step, components};
+use ennead_host::Host as _;
+use ennead_model::{Blocked, Inventory, NodeName, Plan, SiteName, Step, components};
 use ennead_planner::plan::lost_site::{
     Successor, fence_plan, label_plan, lacks, still_serves, take_over_plan,
 };
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{require_newest, require_site, write_lost_sites};
 use crate::Global;
-use crate::operation::{Run, announce, refuse, refuse_blocked};
+use crate::operation::{Run, announce, refuse};
 use crate::progress::{say_with_time, tell_while};
 use crate::session::{Session, cancelled_by_ctrl_c};
 
@@ -66,7 +67,7 @@ pub async fn promote(
     require_able(&session, site)?;
     let _lock = if dry_run { None } else { Some(session.lock("site promote", false).await?) };
 
-    let survey = Survey::of(&session, site).await?;
+    let survey = Survey::of(&session, site, None).await?;
     let mut plan = survey.whole_plan();
     let serves = session.decide(&survey.inventory, &[], |input| still_serves(input, site));
     if dry_run {
@@ -93,6 +94,7 @@ pub async fn promote(
     if !plan.steps.is_empty() || lost != session.spec().fleet.lost_sites {
         announce(&plan);
         survey.say_loss();
+        say_other_instances(&session, &survey.inventory, site);
         require_name(site.as_str(), confirm)?;
     }
 
@@ -116,6 +118,17 @@ pub async fn promote(
 
     say_with_time(&format!("{site} serves; monitoring, backups and the rest follow"));
     Ok((loss, plan))
+}
+
+fn say_other_instances(session: &Session, inventory: &Inventory, site: &SiteName) {
+    let others = session.spec().fleet.running(components::POSTGRES).filter(|it| it.site != *site);
+    for node in others.filter(|it| inventory.answers(&it.name)) {
+        ui::say(format!(
+            "{} still answers, and may have later commits. To go on with those instead, see \
+             docs/guide/restore.md#most-servers-are-gone",
+            node.name
+        ));
+    }
 }
 
 fn require_able(session: &Session, site: &SiteName) -> Result<(), CommandError> {
@@ -150,8 +163,10 @@ async fn fence(
     }
 
     // A site that has returned in the meantime may have sent more WAL.
-    let after = Survey::of(session, site).await?;
-    refuse_blocked(&after.take_over)?;
+    let after = Survey::of(session, site, Some(&before)).await?;
+    if let Some(blocked) = after.take_over.blocked.first() {
+        return Err(not_promoted(site, blocked));
+    }
     if after.loss().last_commit != before.loss().last_commit {
         after.say_loss();
     }
@@ -160,6 +175,10 @@ async fn fence(
     let running: BTreeSet<&str> = tasks.map(|task| task.node.as_str()).collect();
     if running.is_empty() {
         return Ok(after);
+    }
+
+    if let Some(serves) = session.decide(&after.inventory, &[], |it| still_serves(it, site)) {
+        return Err(not_promoted(site, &serves));
     }
 
     ui::say(format!(
@@ -182,10 +201,22 @@ async fn fence(
     Ok(after)
 }
 
+fn not_promoted(site: &SiteName, Blocked { what, why, hint, .. }: &Blocked) -> CommandError {
+    CommandError::blocked(format!("{site} is not promoted; {what}: {why}"))
+        .hint(hint)
+        .hint("other servers may be off and detached now; `ennead up` undoes that")
+}
+
 impl Survey {
-    async fn of(session: &Session, site: &SiteName) -> Result<Self, CommandError> {
+    /// Keeps the WAL that was fetched for an `earlier` survey.
+    async fn of(
+        session: &Session,
+        site: &SiteName,
+        earlier: Option<&Self>,
+    ) -> Result<Self, CommandError> {
         let inventory = session.observe().await?;
-        let finding = Box::pin(best_replica(session, &inventory, site));
+        let fetched_to = earlier.and_then(|it| Some(&it.replica.as_ref()?.node));
+        let finding = Box::pin(best_replica(session, &inventory, site, fetched_to));
         let replica = tell_while("looking for the last commit", finding).await?;
 
         let successor = replica
@@ -240,6 +271,7 @@ async fn best_replica(
     session: &Session,
     inventory: &Inventory,
     site: &SiteName,
+    fetched_to: Option<&NodeName>,
 ) -> Result<Option<Replica>, CommandError> {
     let spec = session.spec();
     let failed = |node: &NodeName, error| {
@@ -266,6 +298,10 @@ async fn best_replica(
     let within_reach = within_reach.iter().map(|it| (it.number, it.name.to_owned())).collect();
 
     let (host, version) = (session.host(&node), spec.options.postgres.version);
+    if fetched_to != Some(&node) {
+        // A run that was killed may have left a part of a file.
+        host.run_ok(&later_commits::discard()).await.or_exit(Exit::ApplyFailed)?;
+    }
     let later = later_commits::fetch(&host, &spec.platform, version, within_reach, position).await;
     let later = later.map_err(|error| failed(&node, error))?;
     Ok(Some(Replica { node, position, later }))

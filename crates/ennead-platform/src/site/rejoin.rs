@@ -55,10 +55,8 @@ pub async fn clear(
     lost.insert(site.clone());
     require_newest(&session, &lost).await?;
     announce(&plan);
-    if fleet.lost_sites.contains(site) || !plan.steps.is_empty() {
-        ui::say(format!("The instances in {site} then copy the database, and join all clusters."));
-        require_name(site.as_str(), confirm)?;
-    }
+    ui::say(format!("`up` then adds the nodes in {site} to all clusters."));
+    require_name(site.as_str(), confirm)?;
 
     let cleared = execute_at_once(&session, &format!("site rejoin {site}"), &plan).await;
     cleared.map_err(|error| {

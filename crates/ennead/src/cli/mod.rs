@@ -309,6 +309,9 @@ pub(crate) struct UpArgs {
     /// Whether `node replace` has deleted a server, after the operator agreed to a new one.
     #[arg(skip)]
     pub(crate) is_replacement: bool,
+    /// Whether the command that runs `up` has found the spec and the secrets to be the newest.
+    #[arg(skip)]
+    pub(crate) is_newest: bool,
 }
 
 /// Arguments of `status`.

@@ -45,9 +45,7 @@ impl Command {
             Self::Plan(_) => Any,
             // It must always be possible to stop paying.
             Self::Down(_) => Any,
-            // These run `up`.
-            Self::Site(_) => Same,
-            Self::Up(_) => Upgrade,
+            Self::Up(_) | Self::Site(_) => Upgrade,
             Self::Restore(_) => Emergency,
             Self::Deploy(_) | Self::Drill(_) => Same,
             Self::App(command) => of_app(command),

@@ -16,9 +16,8 @@ pub(crate) async fn run(
     command: &SiteCommand,
     up: &impl AsyncFn(UpArgs) -> Result<Exit, CommandError>,
 ) -> Result<Exit, CommandError> {
-    // Both commands have tested the age of the spec themselves.
     let args =
-        UpArgs { wait: true, allow_older: true, allow_open_backups: true, ..UpArgs::default() };
+        UpArgs { wait: true, is_newest: true, allow_open_backups: true, ..UpArgs::default() };
     match command {
         SiteCommand::Promote(PromoteArgs { site, dry_run, confirm, unfenced, json }) => {
             let (confirm, unfenced) = (confirm.as_deref(), unfenced.as_deref());

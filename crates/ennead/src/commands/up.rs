@@ -174,7 +174,11 @@ async fn require_safe(session: &Session, round: &Round, args: &UpArgs) -> Result
     } else if args.allow_older {
         session.allow_older();
     } else if !round.plan.steps.is_empty() {
-        session.require_newest().await?;
+        if args.is_newest {
+            session.allow_older();
+        } else {
+            session.require_newest().await?;
+        }
         routes::require_all_apps(session, &round.inventory, &intended).await?;
     }
     partial_restore::refuse_disturbing(session, &intended).await?;
