@@ -22,6 +22,10 @@ pub(super) async fn keep_aside(host: &dyn Host, data: &str) -> Result<bool, Comp
 
     host.run_ok(&Command::new("mkdir").args(["--parents", DIRECTORY]).user(USER)).await?;
     if has_data {
+        // After a power cut, it may name a process of the live instance.
+        let unlock = Command::new("rm").args(["--force", &format!("{data}/postmaster.pid")]);
+        host.run_ok(&unlock.user(USER)).await?;
+
         let kept = format!("{DIRECTORY}/{}", clock::now().strftime("%Y-%m-%dT%H%M%SZ"));
         let rename = Command::new("mv").args(["--no-target-directory", "--", data, &kept]);
         host.run_ok(&rename.user(USER)).await?;

@@ -87,7 +87,7 @@ pub(super) fn work_without_ashburn(lab: &TestLab) {
     assert_eq!(lab.run("up --json").succeeds().json()["steps"], 0);
     lab.run("deploy").succeeds();
     lab.run("backup create").succeeds();
-    lab.run("logs ennead-audit --since 1h").succeeds().prints("site promote");
+    lab.run("logs promote --since 1h").succeeds().prints("site promote");
 
     // As a colleague who has not got the new spec yet.
     let current = lab.place.spec();
