@@ -1,8 +1,8 @@
 //! Plans how a site returns after it was given up.
 //!
 //! [`clear_plan`] starts each of its servers without the private network, and makes it like a new
-//! one, but with its backups, logs and images, and with its database kept aside. So `up` can add the
-//! site as it adds any nodes, whether their servers have survived or not.
+//! one, but with its backups, logs and images, and with its database kept aside. So `up` can add
+//! the site as it adds any nodes, whether their servers have survived or not.
 
 use ennead_components::{
     ALL, Component, ComponentAction as _, Subject, disks, etcd, postgres, runs_on, valkey,

@@ -90,7 +90,7 @@ fn a_key_with_its_default_is_like_no_key() {
             let with = |value: Option<toml::Value>| {
                 let mut root: toml::Table = full_spec().parse().unwrap();
                 let mut inner = &mut root;
-                for part in table.path.split('.') {
+                for part in table.path.split_terminator('.') {
                     let found = inner.iter_mut().find(|(name, _)| part == ANY || *name == part);
                     inner = found.unwrap().1.as_table_mut().unwrap();
                 }
