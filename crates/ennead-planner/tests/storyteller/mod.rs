@@ -135,12 +135,13 @@ impl Storyteller {
 
         let mut output = input(lost_site::fence_plan)? + &input(lost_site::label_plan)?;
         let successor = Some(lost_site::Successor { node, has_fetched: true });
-        output += &self.operate(|it| lost_site::take_over_plan(it, site, successor), at_once)?;
+        let take_over = self.decide(|it| lost_site::take_over_plan(it, site, successor));
 
         let mut whole = self.operator.fleet.clone();
         whole.lost_sites = whole.sites_except(site);
         self.operator.fleet = whole.without(&whole.lost_sites);
         self.with_lost_sites = Some(whole);
+        output += &self.operate(|_| take_over, at_once)?;
         Ok(output + &self.up(false)?)
     }
 

@@ -55,6 +55,10 @@ impl State {
             CloudAction::RebuildServer { name, labels, .. } => self.rebuild_server(name, labels),
             CloudAction::AttachNetwork { server, network, ip } => self.attach(server, network, *ip),
             CloudAction::DetachNetwork { server, .. } => {
+                if let Some(machine) = self.nodes.get_mut(server.as_str()) {
+                    // It returns as the newest member, which does not lead.
+                    machine.joined = u64::MAX;
+                }
                 Ok(!std::mem::take(&mut self.server(server)?.private_ips).is_empty())
             }
             CloudAction::PowerOn { server } | CloudAction::AwaitMigration { server } => {

@@ -31,8 +31,11 @@ impl State {
                         || self.knows(node, components::WIREGUARD, leader)
                             && self.knows(leader, components::WIREGUARD, node);
 
-                    // Members of a cluster find each other by themselves.
-                    if !has_tunnel || (client != cluster && !self.knows(node, client, leader)) {
+                    // Members of a cluster find each other by themselves, and Patroni learns
+                    // etcd's members from the one on its node.
+                    let finds = client == cluster
+                        || cluster == components::ETCD && machine.instances.contains_key(cluster);
+                    if !has_tunnel || !(finds || self.knows(node, client, leader)) {
                         cut_off
                             .push(format!("{client} on {node} cannot reach {cluster} on {leader}"));
                     }
