@@ -73,6 +73,12 @@ pub fn still_serves(input: &PlanInput<'_>, site: &SiteName) -> Option<Blocked> {
     let is_given_up =
         |node: &Node| server(input, node).and_then(ServerFacts::maintenance) == Some(LOST);
 
+    // A replica looks healthy for some seconds after its primary has lost power.
+    let mut others = input.fleet.nodes.values().filter(|node| node.site != *site);
+    if others.all(|node| server(input, node).is_none_or(|it| it.status == "off")) {
+        return None;
+    }
+
     for component in [components::POSTGRES, components::ETCD] {
         let mut own = input.fleet.running(component).filter(|node| node.site == *site);
         let has_leader = own.any(|node| steps.leads(component, node));
