@@ -165,7 +165,11 @@ pub(crate) async fn begin_full_of_restored(
 
 pub(crate) async fn stop_backups(host: &dyn Host, store: Store) -> Result<(), ComponentError> {
     let backups = ["full", "diff"].map(|kind| store.service(kind));
-    host.run_ok(&Command::new("systemctl").arg("stop").args(backups)).await?;
+    let stop = Command::new("systemctl").arg("stop").args(backups);
+    // A timer that starts a backup at the same moment cancels the stop.
+    if !host.run(&stop).await?.success() {
+        host.run_ok(&stop).await?;
+    }
     Ok(())
 }
 
