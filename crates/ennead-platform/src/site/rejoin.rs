@@ -44,6 +44,7 @@ pub async fn clear(
     if !missing.is_empty() {
         ui::say(format!("These servers are gone, and are bought again: {}.", missing.join(", ")));
     }
+    ui::say(format!("It ends with an `up` that adds the nodes in {site} to all clusters."));
     if dry_run {
         return Ok(plan);
     }
@@ -55,7 +56,6 @@ pub async fn clear(
     lost.insert(site.clone());
     require_newest(&session, &lost).await?;
     announce(&plan);
-    ui::say(format!("`up` then adds the nodes in {site} to all clusters."));
     require_name(site.as_str(), confirm)?;
 
     let cleared = execute_at_once(&session, &format!("site rejoin {site}"), &plan).await;

@@ -36,7 +36,8 @@ pub(crate) async fn run(
         SiteCommand::Rejoin(RejoinArgs { site, dry_run, confirm, yes }) => {
             let plan = Box::pin(site::clear(global, site, confirm.as_deref(), *dry_run)).await?;
             if *dry_run {
-                return print_plan(&plan, false);
+                // Without old servers there is no plan, but "nothing to do" would be wrong.
+                return if plan.is_empty() { Ok(Exit::Done) } else { print_plan(&plan, false) };
             }
 
             up(UpArgs { yes: *yes, ..args }).await?;
