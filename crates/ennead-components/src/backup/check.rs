@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use ennead_model::{Bucket, Finding, components};
 
 use super::plan::volumes;
-use super::{NAME, test_nodes};
+use super::{NAME, restore_nodes};
 use crate::Context;
 use crate::wal_archive::repository_nodes;
 
@@ -56,7 +56,7 @@ pub(super) fn check(context: &Context<'_>) -> Vec<Finding> {
         );
     }
 
-    findings.extend(test_nodes::check(context));
+    findings.extend(restore_nodes::check(context));
     findings
 }
 

@@ -8,11 +8,11 @@ pub mod names;
 pub mod passphrases;
 pub mod placement;
 mod plan;
+mod restore_nodes;
 mod restore_units;
 pub mod schedule;
 mod spec;
 pub mod status;
-mod test_nodes;
 mod throttle;
 mod wal_units;
 
@@ -20,9 +20,9 @@ pub use action::Action;
 pub use disk_or_bucket::Store;
 pub use passphrases::{PASSPHRASE, Passphrase};
 pub use placement::{Repository, repositories};
+pub use restore_nodes::{copy_nodes, scratch_volumes};
 pub use spec::Options;
 pub use status::Status;
-pub use test_nodes::{copy_nodes, scratch_volumes};
 
 use ennead_model::{ComponentName, components};
 

@@ -9,8 +9,8 @@ use super::names::{
     COPY_DIR, COPY_END, COPY_END_LATER, COPY_PORT, SCRATCH_ACCOUNT, SCRATCH_HOME,
     SCRATCH_ON_OWN_DISK, SCRATCH_SETTINGS_PATH, TEST_DIR, TEST_LATER, TEST_SERVICE,
 };
-use super::schedule::Timer;
-use super::test_nodes;
+use super::restore_nodes;
+use super::schedule::restore_test_timer;
 use crate::action::{directory, file, run_unless, unit, unit_off};
 use crate::render::render;
 use crate::wal_archive::is_repository;
@@ -65,14 +65,10 @@ pub(crate) fn add_copies(
     let order = Prove { stanza: context.fleet.platform.clone(), version, jobs: jobs(node) };
     let order = serde_json::to_string(&order).expect("plain data becomes JSON");
 
-    // Half a day apart from the repository's own backups, so that they do not run at the same time.
-    let hour = (hour + 12) % 24;
-    let (description, unit_name) = ("Weekly proof of backups", TEST_SERVICE);
-    let timer = Timer { description, unit: unit_name, days: "Sun", hour };
     let copy_end = CopyEnd { user: SCRATCH_ACCOUNT, version, dir: COPY_DIR };
-    let later = format!("# Written by ennead.\n[Timer]\nUnit={unit_name}\nOnActiveSec=1h\n");
+    let later = format!("# Written by ennead.\n[Timer]\nUnit={TEST_SERVICE}\nOnActiveSec=1h\n");
     let clean = [COPY_DIR, TEST_DIR, SCRATCH_ON_OWN_DISK].map(|dir| format!("R! {dir}\n")).concat();
-    let settings = serde_json::json!(test_nodes::settings(context.fleet, node));
+    let settings = serde_json::json!(restore_nodes::settings(context.fleet, node));
 
     if is_repository(node) {
         crate::postgres::add_software(declaration, context);
@@ -93,7 +89,7 @@ pub(crate) fn add_copies(
 
     declaration.files.extend([
         file(PROVE_PATH, render(&ProveService { order, later: TEST_LATER, dir: TEST_DIR })),
-        file(PROVE_TIMER_PATH, render(&timer)),
+        file(PROVE_TIMER_PATH, restore_test_timer(hour)),
         file(COPY_END_PATH, render(&copy_end)),
         file(COPY_TIMER_PATH, COPY_TIMER),
         file(&format!("/etc/systemd/system/{TEST_LATER}"), later),

@@ -1,11 +1,12 @@
-//! The schedule of a repository's backups: a full one each week, differential ones on other days.
+//! The schedule of a repository: a full backup and a restore test each week, and differential
+//! backups on other days.
 
 use askama::Template;
 use ennead_model::{Node, OnChange};
 
 use super::arguments::Keep;
 use super::disk_or_bucket::Store;
-use super::names::KEEP_SERVICE;
+use super::names::{KEEP_SERVICE, TEST_SERVICE};
 use crate::action::{file, unit};
 use crate::render::render;
 use crate::{Context, Declaration};
@@ -23,11 +24,11 @@ struct Service {
 
 #[derive(Template)]
 #[template(path = "backup/templates/backup.timer", escape = "none")]
-pub(crate) struct Timer<'a> {
-    pub(crate) description: &'a str,
-    pub(crate) unit: &'a str,
-    pub(crate) days: &'a str,
-    pub(crate) hour: usize,
+struct Timer<'a> {
+    description: &'a str,
+    unit: &'a str,
+    days: &'a str,
+    hour: usize,
 }
 
 const KEEP_TIMER_NAME: &str = "ennead-backup-keep.timer";
@@ -47,6 +48,13 @@ struct KeepService {
 /// database at a time.
 pub(crate) fn hour(repository_number: usize) -> usize {
     (3 * repository_number - 2) % 24
+}
+
+/// Returns the timer of the restore test of a repository whose backups start at `hour`.
+pub(crate) fn restore_test_timer(hour: usize) -> String {
+    // Half a day apart from those backups, so that they do not run at the same time.
+    let hour = (hour + 12) % 24;
+    render(&Timer { description: "Weekly proof of backups", unit: TEST_SERVICE, days: "Sun", hour })
 }
 
 /// Returns the timers of a node that makes only the backups in the bucket.
