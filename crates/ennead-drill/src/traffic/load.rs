@@ -1,6 +1,6 @@
 //! Sends requests at a fixed rate, and sums up their answers.
 
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -17,6 +17,7 @@ use rustls::{ClientConfig, RootCertStore};
 use serde::Serialize;
 use tokio::task::JoinSet;
 
+use super::browser::browser;
 use super::requests::Request;
 
 /// New connections a second, at most. Each costs a TLS handshake, and real users do not arrive at
@@ -159,7 +160,7 @@ impl Load<'_> {
         trusted: Option<&ClientConfig>,
     ) -> Result<reqwest::Client, CommandError> {
         let sites = self.addresses.len();
-        let address = SocketAddr::from((self.addresses[index % sites], 443));
+        let address = self.addresses[index % sites];
         // Each source sends to all sites, which count its requests separately.
         let source = (index / sites).checked_rem(self.sources.len()).map(|it| self.sources[it]);
 
@@ -169,15 +170,7 @@ impl Load<'_> {
             index.checked_rem(self.users.len()).map_or_default(|it| self.users[it].clone()),
         );
 
-        let client = match trusted {
-            Some(config) => reqwest::Client::builder().tls_backend_preconfigured(config.clone()),
-            None => reqwest::Client::builder().tls_danger_accept_invalid_certs(true),
-        };
-        let client = client
-            .http1_only()
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
-            .resolve(self.host, address)
+        let client = browser(Some(self.host), address, trusted)
             .local_address(source.map(IpAddr::V4))
             .default_headers(headers);
         client.build().or_exit(Exit::Internal)

@@ -2,6 +2,7 @@
 
 pub mod addresses;
 mod answer;
+mod browser;
 pub mod client;
 pub mod cost;
 pub mod impact;

@@ -4,7 +4,7 @@ use std::collections::btree_map::{BTreeMap, Entry};
 use std::convert::Infallible;
 use std::error::Error;
 use std::io::{self, ErrorKind};
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 
 use super::addresses::Addresses;
 use super::answer::Answer;
+use super::browser::browser;
 use super::client::{Client, Failure};
 
 /// How long an idle connection is kept. Load balancers close one after 60 s, or after 10 s if it
@@ -103,7 +104,7 @@ impl<'a> Page<'a> {
 
     /// Requests the page once.
     pub(crate) async fn ask(&self, address: Ipv4Addr) -> Result<Answer, String> {
-        let browser = self.browser(address).map_err(|error| error.message)?;
+        let browser = self.client(address).map_err(|error| error.message)?;
         let request = browser.get(self.url(address)).timeout(SILENCE_MAX);
         Answer::to(request).await.map_err(|error| chain(&error))
     }
@@ -128,24 +129,12 @@ impl<'a> Page<'a> {
         format!("https://{at}{}", self.path)
     }
 
-    /// Returns a client for one address. It never tries another one.
-    fn browser(&self, address: Ipv4Addr) -> Result<reqwest::Client, CommandError> {
-        // The drill does not test the certificate, and one from a staging CA is not trusted.
-        let mut http = reqwest::Client::builder()
-            .tls_danger_accept_invalid_certs(true)
-            // With HTTP/1, a request that times out closes its connection. With HTTP/2 the
-            // connection would stay open, and later requests would wait in it for TCP's
-            // retransmissions.
-            .http1_only()
+    fn client(&self, address: Ipv4Addr) -> Result<reqwest::Client, CommandError> {
+        let client = browser(self.host.as_deref(), address, None)
             .pool_idle_timeout(IDLE_MAX)
-            .no_proxy()
-            .redirect(reqwest::redirect::Policy::none())
             .connect_timeout(SILENCE_MAX)
             .tcp_keepalive(SILENCE_MAX);
-        if let Some(host) = &self.host {
-            http = http.resolve(host, SocketAddr::from((address, 443)));
-        }
-        http.build().or_exit(Exit::Internal)
+        client.build().or_exit(Exit::Internal)
     }
 }
 
@@ -202,7 +191,7 @@ impl<'a> Users<'a> {
             for address in self.addresses.at(turn).into_iter().take(self.pace.addresses_max) {
                 let browser = match browsers.entry(address) {
                     Entry::Occupied(entry) => entry.into_mut(),
-                    Entry::Vacant(new) => new.insert(self.page.browser(address)?),
+                    Entry::Vacant(new) => new.insert(self.page.client(address)?),
                 };
                 attempts.push(browser.get(self.page.url(address)));
             }
