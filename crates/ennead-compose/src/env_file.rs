@@ -35,7 +35,8 @@ pub fn read_env(text: &str) -> Result<BTreeMap<String, Assignment>, String> {
 }
 
 pub(super) fn assignments(text: &str) -> Result<Vec<Assignment>, String> {
-    let text = text.replace("\r\n", "\n").replace('\r', "\n");
+    // `cat` leaves the byte order mark of each file that it joins.
+    let text = text.replace("\r\n", "\n").replace('\r', "\n").replace("\n\u{feff}", "\n");
     let (mut parsed, mut rest, mut number) = (Vec::new(), text.as_str(), 1);
     while !rest.is_empty() {
         let line = rest.split('\n').next().unwrap_or_default();
@@ -111,7 +112,8 @@ fn unquote<'t>(text: &'t str, quote: char, dollar: &str) -> Option<(String, &'t 
 mod tests {
     #[test]
     fn values_stay_as_they_are_and_errors_quote_none() {
-        let text = "# a\nexport A=pa$$word#1 # note\nB='two\nlines'\nC=\"say \\\"hi\\\"\\n\"\nD=";
+        let text =
+            "# a\nexport A=pa$$word#1 # note\nB='two\nlines'\nC=\"say \\\"hi\\\"\\n\"\n\u{feff}D=";
         let values: Vec<String> =
             super::read_env(text).unwrap().into_values().map(|it| it.value).collect();
         assert_eq!(values, ["pa$$word#1", "two\nlines", "say \"hi\"\n", ""]);

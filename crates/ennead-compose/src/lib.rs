@@ -179,7 +179,7 @@ pub fn procfile(
     let release = processes.iter().position(|(name, _)| *name == "release");
     let release = release.map(|at| processes.remove(at).1);
     if processes.is_empty() {
-        return Err("the Procfile has no process that keeps running, and `release` needs one: \
+        return Err("no process keeps running, and `release` needs one: \
                     add one, or write that command into `migrate` of an application"
             .to_owned());
     }

@@ -244,7 +244,26 @@ fn read_source(table: &Section<'_, '_>) -> Option<AppSource> {
         let message = "cannot be combined with `source`";
         table.note(Finding::error("app-two-images", table.place("image"), message));
     }
+    if !is_image_name(image) {
+        let hint =
+            "write it as for `docker pull`, with the path in lower case: ghcr.io/acme/shop:1.2";
+        let finding =
+            Finding::error("app-image", table.place("image"), "is not the name of an image");
+        table.note(finding.hint(hint));
+    }
     Some(AppSource::Image(image.to_owned()))
+}
+
+/// Source: the grammar of references in the OCI distribution specification.
+fn is_image_name(image: &str) -> bool {
+    let is_word = |word: &str| {
+        word.starts_with(|letter: char| letter.is_ascii_alphanumeric() || letter == '_')
+            && word.chars().all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
+    };
+    // Only the registry and the tag may have capitals.
+    let path = image.split_once('/').map_or(image, |(_, path)| path);
+    let repository = path.split([':', '@']).next().unwrap_or_default();
+    image.split(['/', ':', '@']).all(is_word) && !repository.contains(char::is_uppercase)
 }
 
 fn read_args(table: &Section<'_, '_>) -> Vec<String> {

@@ -143,8 +143,25 @@ fn syntax_finding(text: &str, lines: &Lines<'_>, error: &toml::de::Error) -> Fin
             .hint("keep one of the two; of two tables, move the keys into one");
     }
 
+    let general = "the file is TOML: key = \"value\", and [table.name] above the keys of a table";
+    let start = text.get(..span.start).and_then(|before| before.rfind('\n')).map_or(0, |at| at + 1);
     Finding::error("syntax", position.to_string(), format!("{message} ({position})"))
-        .hint("the file is TOML: key = \"value\", and [table.name] above the keys of a table")
+        .hint(text[start..].lines().next().and_then(look_alike).unwrap_or(general))
+}
+
+/// Explains a character that word processors and web pages put in, and that looks like TOML's own.
+fn look_alike(line: &str) -> Option<&'static str> {
+    let unquoted = line.split('"').step_by(2).flat_map(str::chars);
+    unquoted.take_while(|letter| *letter != '#').find_map(|letter| match letter {
+        '“' | '”' | '„' | '‘' | '’' | '«' | '»' => {
+            Some("replace the typographic quotes with \"")
+        }
+        '\u{a0}' | '\u{202f}' | '\u{3000}' => {
+            Some("replace the no-break or wide space with a space")
+        }
+        '\u{200b}' | '\u{feff}' => Some("the line has an invisible character: type it again"),
+        _ => None,
+    })
 }
 
 /// The parser's message for a duplicate name.

@@ -63,6 +63,7 @@ pub(crate) fn run(global: &Global, args: &ImportArgs) -> Result<Exit, CommandErr
             .map_err(CommandError::usage)?
             .ok_or_else(|| CommandError::usage(format!("{} cannot be read", paths[0])))?;
         ennead_compose::procfile(&text, public.get("web").map(String::as_str), &project)
+            .map_err(|why| format!("{}: {why}", paths[0]))
     } else {
         ennead_compose::compose(&paths, &public, &project)
     };
