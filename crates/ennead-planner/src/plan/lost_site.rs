@@ -187,7 +187,12 @@ fn members<'a>(steps: &mut Steps<'a>, component: &'static ComponentName) -> Vec<
         steps.context.fleet.running(component).partition(|node| steps.answers(&node.name));
 
     for node in silent {
-        if answering.is_empty() || server(steps.input, node).is_some_and(ServerFacts::is_running) {
+        let server = server(steps.input, node);
+        if answering.is_empty() && server.is_none() {
+            let hint = "`ennead up` builds a new platform; to bring one back from its backups, see \
+                        docs/guide/restore.md#all-servers-are-gone";
+            steps.blocked.push(Blocked::new(node.name.as_str(), "it has no server", hint));
+        } else if answering.is_empty() || server.is_some_and(ServerFacts::is_running) {
             let hint = "see `ennead status`; repair it, or switch its server off if the site has \
                         another";
             let what = format!("{component} on {}", node.name);

@@ -7,6 +7,7 @@ use ennead_planner::plan::rejoin_site::REJOIN;
 use ennead_terminal::error::CommandError;
 
 use super::{Purpose, Session};
+use crate::site::not_given_up;
 use crate::{Global, VersionRule};
 
 impl Session {
@@ -37,10 +38,7 @@ impl Session {
             if let Some(site) = lost_site_of(&whole.lost_sites, server)
                 && !(is_out || only_looks)
             {
-                let message = format!("the spec calls {site} lost, but {name} is not given up");
-                return Err(CommandError::blocked(message)
-                    .hint("if `ennead site promote` was interrupted, run it again")
-                    .hint(format!("if {site} has rejoined, remove `lost_sites` from the spec")));
+                return Err(not_given_up(site, name));
             }
         }
         hide_lost(whole, cloud);

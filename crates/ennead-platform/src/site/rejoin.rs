@@ -7,7 +7,7 @@ use ennead_terminal::confirm::require_name;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
 
-use super::{require_newest, require_site, write_lost_sites};
+use super::{not_given_up, require_newest, require_site, write_lost_sites};
 use crate::Global;
 use crate::operation::{announce, execute_at_once, refuse, refuse_blocked};
 use crate::session::Session;
@@ -34,9 +34,7 @@ pub async fn clear(
         };
         // It may have the former database, and `up` would start it.
         if fleet.lost_sites.contains(site) && !matches!(server.maintenance(), Some(LOST | REJOIN)) {
-            return Err(CommandError::blocked(format!("{} is not given up", node.name))
-                .hint("if `ennead site promote` was interrupted, run it again")
-                .hint(format!("if {site} has rejoined, remove `lost_sites` from the spec")));
+            return Err(not_given_up(site, node.name.as_str()));
         }
     }
 
