@@ -11,7 +11,7 @@ use ennead_components::valkey::cache_secret;
 use ennead_host::clock::wait_sparingly;
 use ennead_model::App;
 use ennead_platform::progress::tell_while;
-use ennead_platform::session::{Session, cancelled_by_ctrl_c};
+use ennead_platform::session::{AuditRun, Session, cancelled_by_ctrl_c};
 use ennead_platform::{Global, passwords};
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
@@ -63,12 +63,22 @@ pub async fn revoke(
         }
         session.forget_former_values(&unused)?;
 
-        // The orders of caches come from the vault, which has just changed. The audit log keeps the
-        // earlier revision, so other copies of the vault stay usable.
+        // The orders of caches come from the vault, which has just changed.
         let session = &Box::pin(Session::open_to_change(global)).await?;
         session.find_nodes().await?;
-        let stages = Stages { session, audit, cancel: &cancel };
-        stages.prepare(&cluster, &plan.not_in_spec, &[]).await
+        let prepare = async |audit: &AuditRun<'_>| {
+            let stages = Stages { session, audit, cancel: &cancel };
+            stages.prepare(&cluster, &plan.not_in_spec, &[]).await
+        };
+
+        // A copy of the earlier vault would admit a cache's password again. So only then does the
+        // audit log get the new revision, which makes commands refuse such copies.
+        let mut caches = plan.apps.iter().flat_map(|app| &app.cache).map(cache_secret);
+        if caches.any(|name| unused.contains(&name)) {
+            Box::pin(session.audited_with("deploy: reconfigure the caches", 1, prepare)).await
+        } else {
+            prepare(audit).await
+        }
     });
     Box::pin(revoked).await?;
 

@@ -68,16 +68,20 @@ pub async fn end_orphaned_sessions(session: &Session) {
     }
 }
 
-/// Revokes the former passwords of one database, and ends their sessions.
+/// Revokes the former passwords of one database, and ends their sessions. The caller must hold the
+/// platform's lock, so that no migration runs.
 pub async fn revoke_former(session: &Session, name: &DatabaseName) -> Result<(), CommandError> {
     const END: &str = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-        JOIN pg_roles r ON r.oid = usesysid WHERE backend_type = 'client backend' AND NOT rolcanlogin";
+        JOIN pg_roles r ON r.oid = usesysid WHERE backend_type = 'client backend'
+            AND (NOT rolcanlogin OR rolname = current_setting('ennead.migration_role')::name)";
+    // Migrations keep their role when the password changes.
+    let options = format!("-c ennead.migration_role={}", migration_role(name));
 
     let (primary, password) = (primary(session).await?, session.secret(&database_secret(name))?);
     ensure(session, &primary, name, &password, OldPassword::RevokeOthers).await?;
 
     for node in session.spec().fleet.running(components::POSTGRES) {
-        match query(session, &node.name, END).await {
+        match session.run_on(&node.name, postgres::query(END).env("PGOPTIONS", &options)).await {
             // A replica that is down must not keep the password alive on the others.
             Err(error) if node.name != primary => {
                 ui::say(format!("Old sessions on {} may go on: {}", node.name, error.message));

@@ -88,7 +88,20 @@ impl TestLab {
         for _ in 0..2 {
             self.place.run("secret rotate database-page").succeeds();
         }
+        self.place.run("secret rotate cache-page").succeeds();
+        let vault = self.place.path().join("ennead.secrets.age");
+        let earlier = std::fs::read(&vault).unwrap();
+        let as_migration = self.open_as_migration(&url);
+
         deploy("the second version", SERVE_ELSEWHERE).succeeds();
+        assert_eq!(self.sql_on(&self.primary(), as_migration), "0\n");
+
+        // That copy would admit the cache's former password again.
+        let current = std::fs::read(&vault).unwrap();
+        std::fs::write(&vault, earlier).unwrap();
+        let refused = self.place.run("up");
+        std::fs::write(&vault, current).unwrap();
+        refused.fails_with(Exit::Blocked).expect_error("is older");
         assert_eq!(page(), "the second version");
 
         let log_in = format!("psql '{}?sslmode=require' -c SELECT 2>&1 || true", url.trim());
@@ -108,6 +121,17 @@ impl TestLab {
         // Make later deploys build the version that is running now.
         self.place.edit_spec("port = 81\n", "port = 80\n");
         self.place.put("page/Dockerfile", &format!("{DOCKERFILE}{SERVE}\n"));
+    }
+
+    /// Leaves a session of the migrations' role open, with the password in `url`. Returns the query
+    /// that counts such sessions.
+    fn open_as_migration(&self, url: &str) -> &'static str {
+        let count = "SELECT count(*) FROM pg_stat_activity WHERE query = 'SELECT pg_sleep(900)'";
+        let url = format!("{}?sslmode=require&user=page_migrate", url.trim());
+        let psql = format!("systemd-run psql '{url}' -c 'SELECT pg_sleep(900)'");
+        self.on_ok("crm-ctrl-ash-1", &psql);
+        wait_until("the session is open", || self.sql_on(&self.primary(), count) == "1\n");
+        count
     }
 
     /// An application can use its cache, but cannot administer it.
