@@ -261,6 +261,11 @@ impl Migration<'_> {
             say_with_time(&format!("{app}: a transaction stays open; migrating anyway"));
         }
 
+        if cluster.cancel.is_cancelled() {
+            return Err(CommandError::failed(format!("{app}: stopped before the migration"))
+                .hint("run the same command again to continue"));
+        }
+
         // If it fails halfway, the last migration no longer describes the database.
         self.ask(Task::Stamp { app: app.to_string(), digest: None }).await?;
 

@@ -28,7 +28,7 @@ use crate::registries::{self, known_name};
 use crate::release::{IfUnchanged, Permits, Version};
 use crate::routes::{self, Stages};
 use crate::survey::{self, Survey};
-use crate::{buckets, build_secrets, deploy, find, image, listing, origin, prune};
+use crate::{ancestry, buckets, build_secrets, deploy, find, image, listing, origin, prune};
 
 /// Chooses the applications and plans their deploy. Lists their secrets that were created after
 /// `begun`, the time just before the session was opened.
@@ -298,6 +298,14 @@ impl Phases<'_> {
         let (first, others): (Vec<_>, Vec<_>) = changes.iter().partition(|it| comes_first(it.app));
         let (early, late): (Vec<_>, Vec<_>) =
             plan.apps.iter().copied().partition(|app| comes_first(app));
+
+        // The node would refuse an older commit only after the project's settings are applied.
+        if plan.project.is_some() {
+            let running = self.cluster.get(&[Kind::Deployment, Kind::CronJob], "app").await?;
+            for change in changes {
+                ancestry::succeed(&mut change.version.clone(), &running)?;
+            }
+        }
 
         // Only if these applications need that database: its owner can make this step fail, and
         // that must not block deploys of other applications.
