@@ -5,7 +5,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use ennead_components::haproxy;
-use ennead_components::kubernetes::apps::DRAIN_S;
 use ennead_components::kubernetes::deploy_keys::{GATEWAY_PATH, Gateway};
 use ennead_components::kubernetes::shell::IN_CONTAINER;
 use ennead_components::kubernetes::{self, kubectl};
@@ -37,7 +36,7 @@ use super::rollout::{PodState, Rollout, Wait, of_deployment, of_stop, of_urgent_
 const ROLLOUT_MAX: Duration = Duration::from_mins(10);
 /// How long load balancers go on using a stopping replica. Their open connections lead to it until
 /// it closes them, which it does just after its drain time.
-const REROUTE_MAX: Duration = Duration::from_secs(DRAIN_S as u64 + 1);
+const REROUTE_MAX: Duration = Duration::from_secs(App::DRAIN_SECONDS as u64 + 1);
 const FAILED_LOG_LINES: &str = "--tail=20";
 const WAITING_LOG_LINES: &str = "--tail=8";
 const REQUEST_MAX: Duration = Duration::from_secs(30);

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use ennead_components::component::ComponentError;
-use ennead_components::kubernetes::apps::DRAIN_S;
 use ennead_components::kubernetes::shell::IN_CONTAINER;
 use ennead_components::kubernetes::{NAME, kubectl};
 use ennead_host::clock::now;
@@ -30,7 +29,7 @@ const KILL_MAX: Duration = Duration::from_secs(15);
 const KILLED: i32 = 137;
 /// How long a worker may take to remove a pod whose time is up.
 const REMOVAL_S: i64 = 60;
-const USUAL_GRACE_S: u32 = DRAIN_S + App::STOP_SECONDS;
+const USUAL_GRACE_S: u32 = App::DRAIN_SECONDS + App::STOP_SECONDS;
 
 /// Why replicas cannot have all their time.
 #[derive(Clone, Copy)]

@@ -157,6 +157,10 @@ pub struct RunningApp {
 }
 
 impl App {
+    /// A stopping replica still serves requests for this long. Load balancers and workers usually
+    /// stop sending them within one second. But they learn of the stop through Kubernetes' control
+    /// plane, which comes last when the CPUs are busy.
+    pub const DRAIN_SECONDS: u32 = 5;
     /// The default of `stop_seconds`, and the most that a replica gets if something cannot wait.
     pub const STOP_SECONDS: u32 = 60;
     pub const STOP_SECONDS_MAX: u32 = 3600;

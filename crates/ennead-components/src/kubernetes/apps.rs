@@ -16,10 +16,6 @@ use crate::{Context, SecretKind, SecretRequest, bucket, haproxy, pooler, supabas
 pub const VERSION: &str = "ennead/version";
 /// Annotation with the [`Origin`] of a version, as JSON.
 pub const ORIGIN: &str = "ennead/origin";
-/// Drain time in seconds: a stopping replica still serves requests for this long. Load balancers
-/// and workers usually stop sending them within one second. But they learn of the stop through
-/// Kubernetes' control plane, which comes last when the CPUs are busy.
-pub const DRAIN_S: u32 = 5;
 /// URL of the application's database.
 pub const DATABASE_URL: &str = "DATABASE_URL";
 /// URL of the same database through the load balancers, without a pooler.

@@ -16,7 +16,7 @@ mod volumes;
 use std::collections::BTreeMap;
 
 use ennead_components::kubernetes::apps::{
-    DATABASE_URL, DIRECT_URL, DRAIN_S, ORIGIN, Origin, VERSION, migration_name, migration_role,
+    DATABASE_URL, DIRECT_URL, ORIGIN, Origin, VERSION, migration_name, migration_role,
 };
 use ennead_components::kubernetes::variables::{self, Piece};
 use ennead_components::kubernetes::{cluster_prefix, shell};
@@ -185,7 +185,7 @@ fn replica(release: &Release<'_>) -> PodTemplateSpec {
     let app = release.app;
     let mut container = release_container(release);
     // With volumes, no other replica could take the requests, and the next one waits for this one.
-    let drain_s = if app.volumes.is_empty() { DRAIN_S } else { 0 };
+    let drain_s = if app.volumes.is_empty() { App::DRAIN_SECONDS } else { 0 };
     if drain_s > 0 {
         let sleep = Some(SleepAction { seconds: drain_s.into() });
         let pre_stop = Some(LifecycleHandler { sleep, ..Default::default() });

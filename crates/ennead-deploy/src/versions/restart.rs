@@ -1,7 +1,7 @@
 //! Replaces the replicas with those of another template. An application with volumes is down
 //! meanwhile, so if the new replica fails, the one before is started again.
 
-use ennead_components::kubernetes::apps::DRAIN_S;
+use ennead_model::App;
 use ennead_platform::progress::say_with_time;
 use ennead_terminal::error::CommandError;
 
@@ -12,7 +12,7 @@ use crate::rollout::TEMPLATE_HASH;
 use crate::volume_downtime::{Downtime, is_up};
 
 /// Grace period of a replica that never served, in seconds.
-const FAILED_STOP_MAX_S: u32 = DRAIN_S + 3;
+const FAILED_STOP_MAX_S: u32 = App::DRAIN_SECONDS + 3;
 
 impl Versions<'_> {
     /// Starts replicas of a template, and waits until only they serve requests.
