@@ -56,8 +56,10 @@ impl Tunnel {
                 .run(sql!("GRANT {0} TO {1}; ALTER ROLE {1} SET role = {0}", database, role))
                 .await?;
         } else {
+            // A forgotten transaction would keep a connection of the application's pool.
             let read_only = sql!(
-                "ALTER ROLE {0} BYPASSRLS; ALTER ROLE {0} SET default_transaction_read_only = on",
+                "ALTER ROLE {0} BYPASSRLS; ALTER ROLE {0} SET default_transaction_read_only = on;
+                 ALTER ROLE {0} SET idle_in_transaction_session_timeout = '5min'",
                 role
             );
             session.run(read_only).await?;
