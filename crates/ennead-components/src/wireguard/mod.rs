@@ -5,7 +5,7 @@ mod apply;
 mod plan;
 
 pub use action::Action;
-pub use plan::{IN_USE, INTERFACES};
+pub use plan::{IN_USE, INTERFACES, PORT};
 pub(crate) use plan::{SITE_MTU, uses_port};
 
 pub use crate::NoOptions as Options;

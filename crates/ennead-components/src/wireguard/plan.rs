@@ -28,9 +28,12 @@ struct Tunnels {
     unit: &'static str,
 }
 
+/// Packets for this UDP port never go through a tunnel.
+pub const PORT: u16 = 51820;
+
 /// Services that need other sites start after the first unit, and that starts after the second.
 const TUNNELS: [Tunnels; 2] = [
-    Tunnels { interface: INTERFACES[0], port: 51820, unit: "ennead-wireguard.service" },
+    Tunnels { interface: INTERFACES[0], port: PORT, unit: "ennead-wireguard.service" },
     Tunnels { interface: INTERFACES[1], port: 51819, unit: "ennead-wireguard-1.service" },
 ];
 

@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_components::postgres::{self, HeldClients};
+use ennead_components::wireguard;
 use ennead_database::Disk;
 use ennead_guard::config::Etcd as EtcdConfig;
 use ennead_hcloud::{Client, RetryPolicy};
@@ -99,8 +100,9 @@ impl Machine for RealWorld {
 
     fn source_for(&self, address: Ipv4Addr) -> Option<Ipv4Addr> {
         let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).ok()?;
-        // Selects the route and sends nothing.
-        socket.connect((address, 9)).ok()?;
+        // Selects the route and sends nothing. Other ports would select the site's tunnel, whose
+        // route outlives the private network.
+        socket.connect((address, wireguard::PORT)).ok()?;
         match socket.local_addr().ok()? {
             SocketAddr::V4(source) => Some(*source.ip()),
             SocketAddr::V6(_) => None,
