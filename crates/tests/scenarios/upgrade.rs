@@ -32,6 +32,11 @@ address = "10.2.0.22"
 node = "core-4"
 size_gb = 10
 
+[buckets.backup]
+
+[components.backup]
+bucket = "backup"
+
 [components.disks]
 encrypted = true
 
@@ -96,6 +101,13 @@ pub(super) fn checks() -> Checks {
         assert_eq!(lab.place.get("steady-after"), lab.place.get("steady-before"));
     });
     checks.run("the cache, the volume and the slot have their data", expect_data);
+    checks.run("the audit log goes on, and verifies", |lab| {
+        lab.run("audit verify --nodes").succeeds();
+        let runs = |json: &str| serde_json::from_str::<Vec<serde_json::Value>>(json).unwrap();
+        let old = runs(&lab.place.get("old-runs"));
+        let all = runs(&lab.run("audit show --json -n 999").succeeds().out);
+        assert!(!old.is_empty() && all.len() > old.len() && all.starts_with(&old), "{all:?}");
+    });
     checks.run("the old key deploys, but not with the old ennead", use_the_old_key);
     checks.run("a new backup beside the old ones passes its test", |lab| {
         lab.run("backup create").succeeds();
@@ -103,6 +115,7 @@ pub(super) fn checks() -> Checks {
     });
     checks.run("the old backup of the volume restores", restore_the_volume);
     checks.run("the old backup of the database restores", restore_the_database);
+    checks.run("the old backup in the bucket restores", restore_from_the_bucket);
     checks.run("another build of the same version restarts every daemon", rebuild);
     checks.run("the old ennead cannot change it back", refuse_the_old_ennead);
 
@@ -166,6 +179,7 @@ fn fill(lab: &TestLab) {
     place.put("volume-time", backups.as_array().unwrap().last().unwrap()["time"].as_str().unwrap());
     old(lab, &in_replica(&["echo after the backup > /data/note"]));
 
+    place.put("old-runs", &old(lab, &["audit", "show", "--json", "-n", "999"]).out);
     place.put("steady-before", &on_all(BOOTED, |arguments| old(lab, arguments)));
 }
 
@@ -259,6 +273,14 @@ fn restore_the_database(lab: &TestLab) {
 
     assert_eq!(lab.sql_on(&lab.primary(), "SELECT note FROM kept"), "in the old backup\n");
     wait_until("the application writes", || visit_at(&lab.address(), 60).ends_with(" visits\n"));
+}
+
+/// The backups on the node lose their files, so only the bucket has that time.
+fn restore_from_the_bucket(lab: &TestLab) {
+    let files = "find /var/lib/pgbackrest/core-4/backup -type f -path '*/bundle/*' -print -delete";
+    assert_ne!(lab.on_ok(NODES[3], files), "");
+    lab.sql_on(&lab.primary(), "INSERT INTO kept VALUES ('after the first restore')");
+    restore_the_database(lab);
 }
 
 /// No order differs for such a build, so only its digest can cause the steps.
