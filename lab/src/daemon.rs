@@ -11,7 +11,7 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_hcloud::lab::{AskError, LabClient, S3_ADDRESS_FILE};
 use ennead_host::clock::wait_until;
-use ennead_host::{Command, Host as _, LocalHost, Run, files};
+use ennead_host::{Command, Host as _, LocalHost, Run, files, procfs};
 use ennead_model::sha256_hex;
 use serde::{Deserialize, Serialize};
 
@@ -293,11 +293,7 @@ impl Lab {
     /// Returns the memory that the daemon uses, in bytes; `None` if it is not running.
     pub(crate) fn daemon_memory_bytes(&self) -> Result<Option<u64>, Cause> {
         let Some(process) = self.daemon()? else { return Ok(None) };
-        let path = format!("/proc/{}/status", process.id());
-        let status = files::read_text(Utf8Path::new(&path)).ok().flatten().unwrap_or_default();
-        let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-        let kib = line.and_then(|line| line.split_whitespace().next()?.parse::<u64>().ok());
-        Ok(kib.map(|kib| kib << 10))
+        Ok(procfs::status(process.id()).and_then(|status| status.vmrss).map(|kib| kib << 10))
     }
 
     /// Returns the memory that a server's programs use, in bytes, without the page cache.

@@ -3,6 +3,9 @@
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
+use hickory_proto::ProtoError;
+use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
+use hickory_proto::rr::{Name, RecordType};
 use tokio::net::UdpSocket;
 
 use crate::files;
@@ -34,24 +37,29 @@ pub async fn ask(resolvers: &[SocketAddr], query: &[u8]) -> Option<Vec<u8>> {
     None
 }
 
-/// Returns a query for the IPv4 addresses of a name, in wire format. Source: RFC 1035, 4.1.
-pub fn question(name: &str) -> Vec<u8> {
-    // An ID, the flag that asks for recursion, and one question.
-    let mut query = vec![0xe9, 0xad, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0];
-    for label in name.split('.') {
-        query.push(u8::try_from(label.len()).unwrap_or(u8::MAX));
-        query.extend(label.bytes());
-    }
-    query.extend([0, 0, 1, 0, 1]);
-    query
+/// Returns a recursive query for the records of a name.
+pub fn query(name: &str, kind: RecordType) -> Result<Message, ProtoError> {
+    let mut query = Message::new(rand::random(), MessageType::Query, OpCode::Query);
+    query.metadata.recursion_desired = true;
+    query.add_query(Query::query(Name::from_ascii(format!("{name}."))?, kind));
+    Ok(query)
 }
 
-/// Returns whether any resolver says that a name exists, or that it does not.
+/// Like [`ask`], for parsed messages.
+pub async fn send(resolvers: &[SocketAddr], query: &Message) -> Option<Message> {
+    Message::from_vec(&ask(resolvers, &query.to_vec().ok()?).await?).ok()
+}
+
+/// Returns whether a response says that a name exists, or that it does not.
+pub fn is_conclusive(response: &Message) -> bool {
+    matches!(response.response_code, ResponseCode::NoError | ResponseCode::NXDomain)
+}
+
+/// Returns whether any resolver has a conclusive response about a name.
 pub async fn resolves(name: &str) -> bool {
+    let Ok(query) = query(name, RecordType::A) else { return false };
     for resolver in resolvers() {
-        // The response codes `NOERROR` and `NXDOMAIN`.
-        let answer = ask(&[resolver], &question(name)).await.unwrap_or_default();
-        if answer.get(3).is_some_and(|flags| matches!(flags & 0xf, 0 | 3)) {
+        if send(&[resolver], &query).await.is_some_and(|response| is_conclusive(&response)) {
             return true;
         }
     }

@@ -20,6 +20,7 @@ mod load;
 pub mod local;
 mod pinned;
 mod private;
+pub mod procfs;
 pub mod redaction;
 mod run;
 pub mod ssh;

@@ -7,11 +7,12 @@ use std::time::Duration;
 
 use camino::Utf8Path;
 use ennead_components::liveness::{DIRECTORY, RESTARTS_PATH, Restarts};
-use ennead_components::processes::{Activity, children};
+use ennead_components::processes::Activity;
 use ennead_host::clock::{self, pause_for};
-use ennead_host::{Command, Host, HostError, LocalHost, dns, files, with_causes};
+use ennead_host::{Command, Host, HostError, LocalHost, dns, files, procfs, with_causes};
 use ennead_model::{Condition, Question};
 use futures::future::join_all;
+use hickory_proto::rr::RecordType;
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UnixStream};
 
@@ -35,7 +36,8 @@ pub(crate) async fn ask(question: Question, address: &str) -> io::Result<()> {
     match question {
         Question::Dns => {
             // `/etc/hosts` has this name.
-            let query = dns::question("localhost");
+            let query = dns::query("localhost", RecordType::A).and_then(|query| query.to_vec());
+            let query = query.map_err(io::Error::other)?;
             dns::exchange(address.parse().map_err(io::Error::other)?, &query).await.map(drop)
         }
         Question::Pgbouncer => exchange(TcpStream::connect(address).await?, &GSS_REQUEST).await,
@@ -119,8 +121,8 @@ async fn silent_units() -> Vec<String> {
 /// Returns the process that should have answered: HAProxy's newest worker, or else the main one.
 async fn process(host: &dyn Host, unit: &str) -> Option<(u32, Activity)> {
     let show = Command::new("systemctl").args(["show", "--value", "--property=MainPID", unit]);
-    let main = host.run_ok(&show).await.ok()?.stdout_text().trim().parse().ok()?;
-    let id = children(main).pop().unwrap_or(main);
+    let main: u32 = host.run_ok(&show).await.ok()?.stdout_text().trim().parse().ok()?;
+    let id = procfs::children(main).pop().unwrap_or(main);
     Some((id, Activity::of(id)?))
 }
 

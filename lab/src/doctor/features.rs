@@ -23,6 +23,7 @@ pub(super) async fn checks() -> Vec<DoctorCheck> {
     let inotify = inotify_instances()
         .and_then(|limit| at_least(limit, INOTIFY_INSTANCES_MIN, |number| number.to_string()));
     let real_time = answer(&Command::new("chrt").args(["-f", "1", "true"])).await;
+    let free_bytes = memory().map(|memory| memory.mem_available.unwrap_or(memory.mem_free));
 
     let all = [
         (
@@ -37,7 +38,7 @@ pub(super) async fn checks() -> Vec<DoctorCheck> {
         ),
         (
             ("free memory", "another platform with Kubernetes"),
-            memory("MemAvailable").and_then(|bytes| at_least(bytes, MEMORY_BYTES_MIN, gigabytes)),
+            free_bytes.and_then(|bytes| at_least(bytes, MEMORY_BYTES_MIN, gigabytes)),
             "end other programs or labs",
         ),
         (("mkfs.xfs", "volumes with xfs"), mkfs_xfs().await, "apt install xfsprogs; modprobe xfs"),

@@ -1,7 +1,8 @@
 //! Tests whether this machine meets the requirements of every lab with real servers.
 
 use camino::Utf8Path;
-use ennead_host::{Command, Host as _, LocalHost, files};
+use ennead_host::procfs::{self, Meminfo};
+use ennead_host::{Command, Host as _, LocalHost};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::{DoctorCheck, Need, at_least, check, works};
@@ -29,7 +30,7 @@ pub(super) async fn checks(state: &Utf8Path) -> Vec<DoctorCheck> {
     let owned = |text: Result<&str, &str>| text.map(str::to_owned).map_err(|no| Cause(no.into()));
 
     let disk = disk_free(state).and_then(|bytes| at_least(bytes, DISK_BYTES_MIN, gigabytes));
-    let memory = memory("MemTotal").and_then(|bytes| at_least(bytes, MEMORY_BYTES_MIN, gigabytes));
+    let memory = memory().and_then(|it| at_least(it.mem_total, MEMORY_BYTES_MIN, gigabytes));
     let files = raise_open_files();
 
     let all = [
@@ -99,12 +100,8 @@ fn disk_free(state: &Utf8Path) -> Result<u64, Cause> {
     Ok(stats.f_bavail.saturating_mul(stats.f_frsize))
 }
 
-/// Returns a field of `/proc/meminfo` in bytes.
-pub(super) fn memory(field: &str) -> Result<u64, Cause> {
-    let text = files::read_text(Utf8Path::new("/proc/meminfo"))?.unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix(field)?.strip_prefix(':'));
-    let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
-    kib.map(|kib| kib * 1024).ok_or_else(|| Cause(format!("/proc/meminfo has no {field}")))
+pub(super) fn memory() -> Result<Meminfo, Cause> {
+    procfs::memory().ok_or_else(|| Cause("cannot read /proc/meminfo".to_owned()))
 }
 
 /// Formats bytes with tenths of a gigabyte.

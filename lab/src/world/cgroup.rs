@@ -9,10 +9,12 @@ use std::time::Duration;
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::clock::wait_until;
 use ennead_host::files;
+use ennead_host::procfs::MountInfo;
 
 use super::cause::Cause;
 use super::cgroup_root::Root;
 use super::limits::Limits;
+use super::mounts;
 use super::process::Process;
 
 /// How long the kernel may take to release the groups of killed processes.
@@ -43,22 +45,15 @@ enum Version {
 }
 
 fn hierarchies() -> Result<Vec<Hierarchy>, Cause> {
-    let mounts = files::read_text(Utf8Path::new("/proc/self/mounts"))?.unwrap_or_default();
-    Ok(parse_hierarchies(&mounts))
-}
-
-fn parse_hierarchies(mounts: &str) -> Vec<Hierarchy> {
-    let parse = |line: &str| {
-        let mut words = line.split(' ');
-        let (mount, kind) = (words.nth(1)?, words.next()?);
-        let version = match kind {
+    let hierarchy = |mount: MountInfo| {
+        let version = match mount.fs_type.as_str() {
             "cgroup" => Version::One,
             "cgroup2" => Version::Two,
             _ => return None,
         };
-        Some(Hierarchy { mount: mount.into(), version })
+        Some(Hierarchy { mount: mount.mount_point.try_into().ok()?, version })
     };
-    mounts.lines().filter_map(parse).collect()
+    Ok(mounts::all()?.into_iter().filter_map(hierarchy).collect())
 }
 
 /// How a server's first process joins its control groups.
@@ -261,27 +256,4 @@ pub(crate) fn memory_bytes(group: &str) -> Option<u64> {
     let anonymous = value("total_rss").or_else(|| value("anon"))?;
     let shared = value("total_shmem").or_else(|| value("shmem")).unwrap_or(0);
     Some(anonymous + shared)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn hierarchies_of_both_versions_are_found() {
-        let mounts = "tmpfs /sys/fs/cgroup tmpfs rw 0 0
-cgroup /sys/fs/cgroup/memory cgroup rw,relatime,memory 0 0
-cgroup2 /sys/fs/cgroup/unified cgroup2 rw,relatime 0 0
-";
-
-        let found: Vec<_> =
-            parse_hierarchies(mounts).into_iter().map(|it| (it.mount, it.version)).collect();
-        assert_eq!(
-            found,
-            [
-                ("/sys/fs/cgroup/memory".into(), Version::One),
-                ("/sys/fs/cgroup/unified".into(), Version::Two),
-            ]
-        );
-    }
 }

@@ -2,23 +2,20 @@
 
 use camino::{Utf8Path, Utf8PathBuf};
 use ennead_host::files;
+use ennead_host::procfs::{self, MountInfo};
 use rustix::mount::{MountFlags, MountPropagationFlags, UnmountFlags};
 
 use super::cause::Cause;
 
-/// Returns the mount points at or below a directory, innermost first.
-pub(crate) fn mounts_below(dir: &Utf8Path) -> Result<Vec<Utf8PathBuf>, Cause> {
-    let table = files::read_text(Utf8Path::new("/proc/self/mountinfo"))?.unwrap_or_default();
-    Ok(parse_mounts_below(&table, dir))
+/// Returns all mounts of this machine.
+pub(crate) fn all() -> Result<Vec<MountInfo>, Cause> {
+    procfs::mounts("self").ok_or_else(|| Cause("cannot read /proc/self/mountinfo".to_owned()))
 }
 
-fn parse_mounts_below(mountinfo: &str, dir: &Utf8Path) -> Vec<Utf8PathBuf> {
-    let points = mountinfo.lines().filter_map(|line| line.split(' ').nth(4));
-    let mut mounts: Vec<Utf8PathBuf> =
-        points.map(Utf8PathBuf::from).filter(|point| point.starts_with(dir)).collect();
-    // Later mounts are on top of or inside earlier ones.
-    mounts.reverse();
-    mounts
+/// Returns the mount points at or below a directory, innermost first.
+pub(crate) fn mounts_below(dir: &Utf8Path) -> Result<Vec<Utf8PathBuf>, Cause> {
+    let points = all()?.into_iter().rev().map(|mount| mount.mount_point);
+    Ok(points.filter(|point| point.starts_with(dir)).flat_map(Utf8PathBuf::try_from).collect())
 }
 
 /// Mounts an overlay: reads fall through to `lower`, writes go to `upper`. No-op if something is
@@ -77,8 +74,8 @@ pub(crate) fn unmount_below(dir: &Utf8Path) -> Result<(), Cause> {
 /// Returns whether an overlay reads from a directory below this one, as a running server does from
 /// its image.
 pub(crate) fn has_overlay_on(dir: &Utf8Path) -> Result<bool, Cause> {
-    let table = files::read_text(Utf8Path::new("/proc/self/mountinfo"))?.unwrap_or_default();
-    Ok(table.contains(&format!("lowerdir={dir}/")))
+    let mut lower = all()?.into_iter().filter_map(|mut it| it.super_options.remove("lowerdir")?);
+    Ok(lower.any(|lower| Utf8Path::new(&lower).starts_with(dir)))
 }
 
 /// Unmounts the copies of an earlier mount in private mount namespaces, such as those that
@@ -89,21 +86,4 @@ pub(crate) fn unmount_copies(point: &Utf8Path) -> Result<(), Cause> {
         files::make_directory(point)?;
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn mounts_are_found_by_whole_path_parts_innermost_first() {
-        let table = "22 1 0:20 / / rw - ext4 /dev/vda rw
-30 22 0:31 / /lab/a/root rw - overlay overlay rw
-31 30 0:32 / /lab/a/root/proc rw - proc proc rw
-32 22 0:33 / /lab/ab/root rw - overlay overlay rw
-";
-
-        let found = parse_mounts_below(table, Utf8Path::new("/lab/a"));
-        assert_eq!(found, ["/lab/a/root/proc", "/lab/a/root"]);
-    }
 }

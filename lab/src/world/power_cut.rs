@@ -5,7 +5,7 @@
 //! expected loop device.
 
 use camino::{Utf8Path, Utf8PathBuf};
-use ennead_host::files;
+use ennead_host::procfs::{self, MountInfo};
 use rustix::fd::OwnedFd;
 use rustix::fs::{Mode, OFlags};
 use rustix::ioctl::{NoArg, Opcode, Setter, opcode};
@@ -57,19 +57,16 @@ impl FileSystem {
     /// Opens the file system in `image` at its mount point in a running server; `None` if the
     /// server has not mounted it.
     pub(crate) fn mounted_by(init: &Process, image: &Utf8Path) -> Result<Option<Self>, Cause> {
-        let process = Utf8PathBuf::from(format!("/proc/{}", init.id()));
-        let table = files::read_text(&process.join("mountinfo"))?.unwrap_or_default();
         let devices = devices_of(image)?;
+        let mut mounts = procfs::mounts(init.id()).unwrap_or_default();
+        mounts.retain(|mount| devices.contains(&mount.majmin));
 
         // The server controls where its paths lead: another mount or a link may hide this mount.
-        let open = |line: &str| {
-            let fields: Vec<&str> = line.split(' ').collect();
-            let (device, point) = (fields.get(2)?, fields.get(4)?);
-            devices.iter().find(|it| it == device)?;
-            let point = point.replace("\\040", " ");
-            Self::open(Utf8Path::new(&format!("{process}/root{point}")), image).ok()
+        let open = |mount: &MountInfo| {
+            let path = format!("/proc/{}/root{}", init.id(), mount.mount_point.display());
+            Self::open(Utf8Path::new(&path), image).ok()
         };
-        Ok(table.lines().find_map(open))
+        Ok(mounts.iter().find_map(open))
     }
 
     /// Syncs the file system, and lets every later write wait.
@@ -126,7 +123,7 @@ mod tests {
         let temporary = tempfile::tempdir().unwrap();
         let directory: &Utf8Path = temporary.path().try_into().unwrap();
         let image = directory.join("disk.img");
-        files::write(&image, "").unwrap();
+        ennead_host::files::write(&image, "").unwrap();
 
         for image in [&image, &directory.join("missing.img"), directory, Utf8Path::new("/")] {
             let refused = FileSystem::open(directory, image).unwrap_err();

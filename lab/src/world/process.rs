@@ -3,8 +3,7 @@
 
 use std::os::fd::OwnedFd;
 
-use camino::Utf8Path;
-use ennead_host::{Run, files};
+use ennead_host::{Run, procfs};
 use rustix::process::{Pid, PidfdFlags, Signal, pidfd_open, pidfd_send_signal};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
@@ -64,16 +63,12 @@ impl Process {
 /// Returns the init of a container: the child of process `container` that has process id 1 in its
 /// own namespace. `None` if it is not running.
 pub(crate) fn container_init(container: i32) -> Option<Process> {
-    let path = format!("/proc/{container}/task/{container}/children");
-    let children = files::read_text(Utf8Path::new(&path)).ok().flatten().unwrap_or_default();
-    let mut children = children.split_whitespace().filter_map(|child| child.parse::<i32>().ok());
+    let mut children = procfs::children(container).into_iter().map(u32::cast_signed);
     children.find(|child| is_init(*child)).and_then(Process::hold)
 }
 
 fn is_init(process: i32) -> bool {
-    let path = format!("/proc/{process}/status");
-    let status = files::read_text(Utf8Path::new(&path)).ok().flatten().unwrap_or_default();
-    let numbers = status.lines().find_map(|line| line.strip_prefix("NSpid:")).unwrap_or_default();
+    let ids = procfs::status(process).and_then(|status| status.nspid).unwrap_or_default();
     // The first id is the one in this machine's namespace, and the last is in the innermost one.
-    numbers.split_whitespace().skip(1).last() == Some("1")
+    matches!(ids[..], [_, .., 1])
 }

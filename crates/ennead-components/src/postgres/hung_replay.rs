@@ -10,7 +10,7 @@
 use std::time::Duration;
 
 use ennead_host::clock::{Stopwatch, pause_for, wait_until};
-use ennead_host::{Command, Host, files, with_causes};
+use ennead_host::{Command, Host, files, procfs, with_causes};
 use ennead_model::{Condition, Node, OnChange};
 use serde::Deserialize;
 use serde_json::json;
@@ -22,7 +22,7 @@ use super::plan::data_directory;
 use super::strict;
 use crate::action::{file, succeeds, unit};
 use crate::component::ComponentError;
-use crate::processes::{Activity, children, title};
+use crate::processes::{Activity, title};
 use crate::{Context, Declaration};
 
 const UNIT: &str = "ennead-replay.service";
@@ -115,7 +115,7 @@ pub(super) async fn watch(host: &dyn Host, watch: &Watch) -> Result<bool, Compon
 }
 
 fn startup_process(data: &str) -> Option<u32> {
-    let postmaster = postmaster_file(data).lines().next()?.parse().ok()?;
+    let postmaster: u32 = postmaster_file(data).lines().next()?.parse().ok()?;
 
     let is_startup = |id: &u32| {
         let title = title(*id);
@@ -123,7 +123,7 @@ fn startup_process(data: &str) -> Option<u32> {
         matches!(words[..], ["startup"] | ["startup", "recovering" | "waiting"])
     };
     // It is among the first. A primary has none among its many processes.
-    children(postmaster).into_iter().take(4).find(is_startup)
+    procfs::children(postmaster).into_iter().take(4).find(is_startup)
 }
 
 fn postmaster_file(data: &str) -> String {

@@ -3,7 +3,7 @@
 use std::os::unix::fs::MetadataExt as _;
 
 use camino::Utf8Path;
-use ennead_host::files;
+use ennead_host::procfs;
 use serde::{Deserialize, Serialize};
 
 /// The unit of CPU time in `/proc`. Source: `proc_pid_stat`(5).
@@ -33,15 +33,14 @@ pub struct Process {
 impl Processes {
     /// Reads them on this machine; `None` if one cannot be read, as it may be the one that works.
     pub fn read(&self) -> Option<Vec<Process>> {
-        let names = files::list("/proc".into()).ok()?;
-        let ids = names.iter().filter_map(|name| name.parse().ok());
+        let ids = procfs::processes().ok()?.into_iter();
         ids.filter(|id| self.include(*id)).map(Process::read).collect()
     }
 
     fn include(&self, id: u32) -> bool {
         match self {
             Self::Marked(mark) => {
-                read(id, "environ").is_some_and(|all| all.split('\0').any(|it| it == mark))
+                procfs::text(id, "environ").is_some_and(|all| all.split('\0').any(|it| it == mark))
             }
             Self::Replaying(directory) => is_postgres(id, directory, &["startup", "checkpointer"]),
             Self::Sessions(directory) => is_postgres(id, directory, &["[local]"]),
@@ -51,17 +50,13 @@ impl Processes {
 
 impl Process {
     fn read(id: u32) -> Option<Self> {
-        // A process can choose its name, which may contain parentheses. Field 3 follows it.
-        let stat = read(id, "stat")?;
-        let (name, fields) = stat.split_once('(')?.1.rsplit_once(") ")?;
-        let name = name.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
-        let field = |number: usize| fields.split(' ').nth(number - 3)?.parse::<u64>().ok();
-        let (parent, seconds) = (field(4)?, (field(14)? + field(15)?) / TICKS_PER_SECOND);
+        let (stat, io) = (procfs::stat(id)?, procfs::io(id)?);
+        let name = stat.comm.replace(|c: char| !c.is_ascii_alphanumeric(), "_");
+        let seconds = (stat.utime + stat.stime) / TICKS_PER_SECOND;
 
-        let io = read(id, "io")?;
-        let counters = io.split_whitespace().filter_map(|word| word.parse::<u64>().ok());
-        let work = counters.fold(seconds << 20, u64::wrapping_add);
-        Some(Self { id, parent: parent.try_into().ok()?, name, work })
+        let counters = [io.rchar, io.wchar, io.syscr, io.syscw, io.read_bytes, io.write_bytes];
+        let work = counters.into_iter().fold(seconds << 20, u64::wrapping_add);
+        Some(Self { id, parent: stat.ppid.try_into().ok()?, name, work })
     }
 }
 
@@ -79,14 +74,9 @@ pub struct Activity {
 impl Activity {
     /// Returns `None` if the process has ended.
     pub fn of(id: u32) -> Option<Self> {
-        let stat = read(id, "stat")?;
-        let fields: Vec<&str> = stat.rsplit_once(") ")?.1.split(' ').collect();
-        let field = |number: usize| fields.get(number - 3)?.parse::<u64>().ok();
-
-        let status = read(id, "status")?;
-        let count = |line: &str| line.split_once("_ctxt_switches:")?.1.trim().parse::<u64>().ok();
-        let switches = status.lines().filter_map(count).sum();
-        Some(Self { state: fields[0].chars().next()?, ticks: field(14)? + field(15)?, switches })
+        let (stat, status) = (procfs::stat(id)?, procfs::status(id)?);
+        let switches = status.voluntary_ctxt_switches? + status.nonvoluntary_ctxt_switches?;
+        Some(Self { state: stat.state, ticks: stat.utime + stat.stime, switches })
     }
 
     /// Returns whether it runs, or only waits for a CPU.
@@ -99,15 +89,9 @@ impl Activity {
     }
 }
 
-/// Returns the children of a process's main thread, the oldest first.
-pub fn children(id: u32) -> Vec<u32> {
-    let list = read(id, &format!("task/{id}/children")).unwrap_or_default();
-    list.split_whitespace().filter_map(|word| word.parse().ok()).collect()
-}
-
 /// Returns a process's title, as `ps` shows it.
 pub(crate) fn title(id: u32) -> String {
-    read(id, "cmdline").unwrap_or_default().replace('\0', " ")
+    procfs::text(id, "cmdline").unwrap_or_default().replace('\0', " ")
 }
 
 /// Returns whether a process of PostgreSQL works in a directory, with one of `words` in its title.
@@ -119,10 +103,4 @@ fn is_postgres(id: u32, directory: &str, words: &[&str]) -> bool {
     title.starts_with("postgres: ")
         && words.iter().any(|word| title.contains(word))
         && inode(directory).is_some_and(|it| inode(&format!("/proc/{id}/cwd")) == Some(it))
-}
-
-/// Returns `None` if the process has ended, or this account may not look at it.
-fn read(id: u32, file: &str) -> Option<String> {
-    let content = files::read(Utf8Path::new(&format!("/proc/{id}/{file}"))).ok()??;
-    Some(String::from_utf8_lossy(&content).into_owned())
 }

@@ -12,8 +12,8 @@ use ennead_host::{clock, dns};
 use ennead_model::entry::relative;
 use ennead_model::{Entry, Finding};
 use futures::future::join_all;
-use hickory_proto::op::{Edns, Message, MessageType, OpCode, Query, ResponseCode};
-use hickory_proto::rr::{Name, RecordType};
+use hickory_proto::op::Edns;
+use hickory_proto::rr::RecordType;
 
 /// The records that most domains in use have: the name relative to the domain, the type, and what
 /// depends on it. DNS has no way to list all records of a domain.
@@ -110,17 +110,14 @@ async fn lost_records(
 
 /// Returns whether a name has records of a type; `None` if no resolver knows.
 async fn is_served(name: &str, kind: RecordType, resolvers: &[SocketAddr]) -> Option<bool> {
-    let mut query = Message::new(rand::random(), MessageType::Query, OpCode::Query);
-    query.metadata.recursion_desired = true;
-    query.add_query(Query::query(Name::from_ascii(format!("{name}.")).ok()?, kind));
+    let mut query = dns::query(name, kind).ok()?;
     let mut edns = Edns::new();
     edns.set_max_payload(1232);
     query.set_edns(edns);
 
-    let answer = Message::from_vec(&dns::ask(resolvers, &query.to_vec().ok()?).await?).ok()?;
-    let is_known = matches!(answer.response_code, ResponseCode::NoError | ResponseCode::NXDomain);
-    // Only records can make an answer too long.
-    is_known.then_some(answer.truncation || !answer.answers.is_empty())
+    let response = dns::send(resolvers, &query).await.filter(dns::is_conclusive)?;
+    // Only records can make a response too long.
+    Some(response.truncation || !response.answers.is_empty())
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Applies a unit's configured nice value to its running processes. systemd applies it only at the
 //! next start, and it is not worth a restart of the database.
 
+use ennead_host::procfs::{self, Stat};
 use ennead_host::{Command, Host, HostError};
 
 /// Sets the nice value of all threads of a unit, unless its main process already has that value.
@@ -12,8 +13,8 @@ pub(super) async fn ensure(
     nice: i8,
 ) -> Result<bool, HostError> {
     let stat = host.read(format!("/proc/{main_pid}/stat").as_str().into()).await?;
-    let current = stat.and_then(|stat| nice_in(&String::from_utf8_lossy(&stat)));
-    if current.is_none_or(|current| current == nice) {
+    let stat: Option<Stat> = stat.and_then(|stat| procfs::parse(&stat));
+    if stat.is_none_or(|stat| stat.nice == i64::from(nice)) {
         return Ok(false);
     }
 
@@ -26,10 +27,4 @@ pub(super) async fn ensure(
     // `renice` fails for a thread that has just ended, but still changes the others.
     host.run(&renice.args(threads)).await?;
     Ok(true)
-}
-
-/// Returns the nice value in `/proc/PID/stat`: the 17th field after the command name. Source:
-/// `proc_pid_stat(5)`.
-fn nice_in(stat: &str) -> Option<i8> {
-    stat.rsplit_once(')')?.1.split_whitespace().nth(16)?.parse().ok()
 }

@@ -52,7 +52,7 @@ async fn a_stopped_unit_is_enabled_and_started() {
 async fn a_running_unit_gets_its_priority_without_a_restart() {
     let state =
         "LoadState=loaded\nActiveState=active\nUnitFileState=enabled\nMainPID=7\nNice=-20\n";
-    let stat = |nice| format!("7 (a) b) S 1 7 7 0 -1 4194560 1 0 0 0 1 1 0 0 20 {nice} 9 0 1");
+    let stat = |nice| format!("7 (a) b) S{} {nice}{}", " 0".repeat(15), " 0".repeat(33));
     let host = FakeHost::new("n1")
         .answer("systemctl show", 0, state)
         .answer("ps", 0, "  7 etcd.service\n  8 kubernetes-etcd.service\n 19 etcd.service\n")

@@ -10,8 +10,8 @@ use ennead_components::postgres::APP;
 use ennead_database::{Connection, Error};
 use ennead_host::clock::{Stopwatch, timeout};
 use ennead_host::{dns, files};
-use hickory_proto::op::{Message, MessageType, OpCode, Query, ResponseCode};
-use hickory_proto::rr::{Name, RData, RecordType};
+use hickory_proto::op::Message;
+use hickory_proto::rr::{RData, RecordType};
 use reqwest::{Client, StatusCode};
 use tokio_postgres::SimpleQueryMessage;
 use tokio_postgres::config::{Config, SslMode};
@@ -95,13 +95,8 @@ pub(super) async fn named(name: Option<&str>, addresses: &[Ipv4Addr]) -> Vec<(Ip
 }
 
 async fn resolve(name: &str) -> Option<Message> {
-    let mut query = Message::new(rand::random(), MessageType::Query, OpCode::Query);
-    query.metadata.recursion_desired = true;
-    query.add_query(Query::query(Name::from_ascii(format!("{name}.")).ok()?, RecordType::A));
-
-    let answer = dns::ask(&dns::resolvers(), &query.to_vec().ok()?).await?;
-    let answer = Message::from_vec(&answer).ok()?;
-    matches!(answer.response_code, ResponseCode::NoError | ResponseCode::NXDomain).then_some(answer)
+    let query = dns::query(name, RecordType::A).ok()?;
+    dns::send(&dns::resolvers(), &query).await.filter(dns::is_conclusive)
 }
 
 /// Writes to the database through this node's load balancer.

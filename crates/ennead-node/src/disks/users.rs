@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use camino::Utf8Path;
-use ennead_host::files;
+use ennead_host::{files, procfs};
 
 use super::{DATABASE, Disks};
 use crate::problem::Problem;
@@ -23,16 +23,15 @@ impl Disks<'_> {
     /// Returns the services that write to a directory, or have files open or mounts of their own
     /// there.
     pub(super) async fn users(&self, dir: &Utf8Path) -> Result<Vec<String>, Problem> {
-        let this = Utf8Path::new("/proc/self");
-        let shared: BTreeSet<PathBuf> = mounts(this).into_iter().map(|(_, point)| point).collect();
+        let this = std::process::id();
+        let shared: BTreeSet<PathBuf> = mounts(this).map(|mount| mount.mount_point).collect();
 
         let mut units = BTreeSet::new();
-        for id in files::list("/proc".into())?.iter().filter(|name| name.parse::<u32>().is_ok()) {
-            let process = Utf8Path::new("/proc").join(id);
-            let private = mounts(&process).into_iter().filter(|(_, point)| !shared.contains(point));
-            let mut paths = private.flat_map(<[_; 2]>::from).chain(open_paths(&process));
-            if paths.any(|path| path.starts_with(dir)) {
-                units.extend(service_of(&process));
+        for process in procfs::processes()? {
+            let private = mounts(process).filter(|mount| !shared.contains(&mount.mount_point));
+            let mounted = private.flat_map(|mount| [mount.root.into(), mount.mount_point]);
+            if mounted.chain(open_paths(process)).any(|path| path.starts_with(dir)) {
+                units.extend(service_of(process));
             }
         }
 
@@ -49,30 +48,20 @@ impl Disks<'_> {
     }
 }
 
-/// Returns a file about a process; empty if the process has ended.
-fn read(process: &Utf8Path, name: &str) -> String {
-    let bytes = files::read(&process.join(name)).ok().flatten().unwrap_or_default();
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
-/// Returns what is mounted, and where.
-fn mounts(process: &Utf8Path) -> Vec<(PathBuf, PathBuf)> {
-    let parse = |line: &str| {
-        let mut fields = line.split(' ').skip(3);
-        Some((fields.next()?.into(), fields.next()?.into()))
-    };
-    read(process, "mountinfo").lines().filter_map(parse).collect()
+fn mounts(process: u32) -> impl Iterator<Item = procfs::MountInfo> {
+    procfs::mounts(process).into_iter().flatten()
 }
 
 /// Returns the open files and the working directory.
-fn open_paths(process: &Utf8Path) -> Vec<PathBuf> {
+fn open_paths(process: u32) -> Vec<PathBuf> {
+    let process = Utf8Path::new("/proc").join(process.to_string());
     let descriptors = files::list(&process.join("fd")).unwrap_or_default();
     let links = descriptors.iter().map(|number| process.join("fd").join(number));
     links.chain([process.join("cwd")]).filter_map(|link| link.read_link().ok()).collect()
 }
 
-fn service_of(process: &Utf8Path) -> Option<String> {
-    read(process, "cgroup").lines().find_map(|line| {
+fn service_of(process: u32) -> Option<String> {
+    procfs::text(process, "cgroup")?.lines().find_map(|line| {
         let (_, groups) = line.split_once("/system.slice/")?;
         let unit =
             groups.split('/').find(|group| Utf8Path::new(group).extension() != Some("slice"))?;

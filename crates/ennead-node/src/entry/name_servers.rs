@@ -8,7 +8,7 @@ use ennead_hcloud::types::Zone;
 use ennead_host::clock::wait_until;
 use ennead_host::dns;
 use futures::future::join_all;
-use hickory_proto::op::{Message, MessageType, OpCode, Query};
+use hickory_proto::op::Message;
 use hickory_proto::rr::{Name, RData, Record, RecordType};
 use tokio::net::lookup_host;
 
@@ -83,8 +83,5 @@ async fn ask(server: &str, name: &str, kind: RecordType) -> Option<Vec<Record>> 
 }
 
 async fn exchange(servers: &[SocketAddr], name: &str, kind: RecordType) -> Option<Message> {
-    let mut query = Message::new(rand::random(), MessageType::Query, OpCode::Query);
-    query.metadata.recursion_desired = true;
-    query.add_query(Query::query(Name::from_ascii(format!("{name}.")).ok()?, kind));
-    Message::from_vec(&dns::ask(servers, &query.to_vec().ok()?).await?).ok()
+    dns::send(servers, &dns::query(name, kind).ok()?).await
 }

@@ -1,7 +1,7 @@
 //! The machine itself: operating system, memory, disk and the ennead binary on it.
 
 use camino::Utf8Path;
-use ennead_host::{Command, Host, environment};
+use ennead_host::{Command, Host, environment, procfs};
 
 use crate::problem::Problem;
 
@@ -14,10 +14,7 @@ pub(super) struct Machine {
 }
 
 pub(super) async fn facts(host: &dyn Host) -> Result<Machine, Problem> {
-    let text = async |path: &str| -> Result<String, Problem> {
-        let bytes = host.read(Utf8Path::new(path)).await?.unwrap_or_default();
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
-    };
+    let os_release = host.read(Utf8Path::new("/etc/os-release")).await?.unwrap_or_default();
 
     let df = Command::new("df").args(["--block-size=1", "--output=used,avail", "/"]);
     let table = host.run_ok(&df).await?.stdout_text();
@@ -27,8 +24,8 @@ pub(super) async fn facts(host: &dyn Host) -> Result<Machine, Problem> {
 
     Ok(Machine {
         ennead: own_version(),
-        os: pretty_name(&text("/etc/os-release").await?),
-        memory_bytes: memory(&text("/proc/meminfo").await?),
+        os: pretty_name(&String::from_utf8_lossy(&os_release)),
+        memory_bytes: procfs::memory().map_or(0, |memory| memory.mem_total),
         disk_free_bytes: free,
         disk_bytes: used + free,
     })
@@ -47,19 +44,12 @@ fn pretty_name(os_release: &str) -> String {
     name.unwrap_or("unknown").trim_matches('"').to_owned()
 }
 
-fn memory(meminfo: &str) -> u64 {
-    let line = meminfo.lines().find_map(|line| line.strip_prefix("MemTotal:"));
-    let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<u64>().ok());
-    kib.unwrap_or(0) * 1024
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn the_system_is_read_from_its_files() {
-        assert_eq!(memory("MemTotal:       24675844 kB\nMemFree: 1 kB\n"), 24_675_844 * 1024);
+    fn the_name_of_the_system_has_no_quotes() {
         assert_eq!(
             pretty_name("ID=debian\nPRETTY_NAME=\"Debian GNU/Linux 13 (trixie)\"\n"),
             "Debian GNU/Linux 13 (trixie)"

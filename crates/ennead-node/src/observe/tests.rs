@@ -44,14 +44,13 @@ fn machine() -> FakeHost {
         .answer("systemctl", 0, "")
         .answer("systemctl show", 0, RUNS)
         .answer("df", 0, "Used Avail\n24 1000\n")
-        .file("/proc/meminfo", "MemTotal: 2 kB\n")
         .file("/run/etcd", "")
 }
 
 async fn facts(host: &FakeHost) -> Observation {
     let state = StateDirectory::without_locks("/var/lib/ennead");
     let facts = observe(host, &state, &Scope::ALL).await.unwrap();
-    assert_eq!((facts.generation, facts.memory_bytes, facts.disk_free_bytes), (3, 2048, 1000));
+    assert_eq!((facts.generation, facts.disk_free_bytes), (3, 1000));
     facts.components["etcd"].clone()
 }
 

@@ -8,7 +8,7 @@ use camino::Utf8Path;
 use ennead_components::volume_backup::BackupKey;
 use ennead_components::{COPY_DEADLINE_S, stall};
 use ennead_host::local::read_lines;
-use ennead_host::{Command, HostError, Output, clock, files, one_line};
+use ennead_host::{Command, HostError, Output, clock, one_line, procfs};
 use futures::future::join_all;
 use jiff::SignedDuration;
 use serde::Deserialize;
@@ -74,16 +74,11 @@ pub(super) fn program(key: &BackupKey) -> Command {
     let passwords = ["RESTIC_PASSWORD", "RESTIC_FROM_PASSWORD"];
     let restic = Command::new("restic").deadline(Duration::from_secs(COPY_DEADLINE_S.into()));
     // Otherwise, Go lets the heap grow to twice what is in use, also beyond the unit's limit.
-    let restic = match memory_kib() {
-        Some(kib) => restic.env("GOMEMLIMIT", format!("{}KiB", kib / 3)),
+    let restic = match procfs::memory() {
+        Some(memory) => restic.env("GOMEMLIMIT", format!("{}KiB", memory.mem_total / 1024 / 3)),
         None => restic,
     };
     passwords.into_iter().fold(restic, |restic, name| restic.env(name, key.password()))
-}
-
-fn memory_kib() -> Option<u64> {
-    let text = files::read_text("/proc/meminfo".into()).ok()??;
-    text.strip_prefix("MemTotal:")?.split_whitespace().next()?.parse().ok()
 }
 
 /// Makes a command run in a directory, and follow no symbolic link there.

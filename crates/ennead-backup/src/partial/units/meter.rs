@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use ennead_host::{Command, Host as _, files};
+use ennead_host::{Command, Host as _, procfs};
 
 /// Lists the processes of those sessions, with their parallel workers.
 pub(super) const PROCESSES: &str =
@@ -39,11 +39,8 @@ impl Meter {
     }
 }
 
-/// Returns the CPU time of a process. Source: proc_pid_stat(5), `utime` and `stime`.
 fn ticks(id: u32) -> Option<u64> {
-    let stat = files::read_text(format!("/proc/{id}/stat").as_str().into()).ok()??;
-    let fields = stat.rsplit_once(") ")?.1.split(' ');
-    fields.skip(11).take(2).map(|field| field.parse::<u64>().ok()).sum()
+    procfs::stat(id).map(|stat| stat.utime + stat.stime)
 }
 
 #[cfg(test)]
