@@ -161,6 +161,7 @@ fn may_power_off(case: &Case) -> bool {
 /// Returns what has gone wrong, and the seed with the timeline.
 async fn run(case: &Case) -> (Vec<String>, String) {
     let mut simulation = Simulation::start(case.layout.clone(), case.seed).await;
+    let primary = simulation.state().primary();
     cause(&mut simulation, case).await;
     let mut since = simulation.now();
     if matches!(case.events[..], [Event::Node(_, Fault::Flapping)]) {
@@ -188,6 +189,11 @@ async fn run(case: &Case) -> (Vec<String>, String) {
         }
         if !may_power_off(case) && !state.cloud.fenced.is_empty() {
             wrong.push("a server was switched off".to_owned());
+        }
+        if let [Event::Node(node, Fault::StalledDisk)] = case.events[..]
+            && ![Some(node), state.primary()].contains(&primary)
+        {
+            wrong.push("the primary has moved for another node's disk".to_owned());
         }
         if state.cloud.lowest_budget < RESERVE {
             wrong.push("the reserve of requests to the cloud was used".to_owned());
