@@ -127,3 +127,17 @@ impl Record {
             && self.expected == Expected::of(order.all_actions())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    #[test]
+    fn a_record_that_0_5_0_wrote_is_read_whole() {
+        let stored = include_str!("../../tests/stored/record.json");
+        let record: Record = serde_json::from_str(stored).unwrap();
+        assert_eq!(json!(record), serde_json::from_str::<Value>(stored).unwrap());
+    }
+}

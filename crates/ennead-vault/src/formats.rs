@@ -65,10 +65,11 @@ mod tests {
     use crate::sealed::{open, read_identities, seal};
 
     /// Each was written by the last ennead with that format, for the identity beside them.
-    const STORED: [(u32, &[u8]); 3] = [
+    const STORED: [(u32, &[u8]); 4] = [
         (2, include_bytes!("formats/2.age")),
         (4, include_bytes!("formats/4.age")),
         (5, include_bytes!("formats/5.age")),
+        (6, include_bytes!("formats/6.age")),
     ];
 
     /// Returns whether `whole` has every value of `part`, at the same place.

@@ -9,5 +9,6 @@ mod import;
 mod inputs;
 mod monitoring;
 mod people;
+mod stored;
 mod trust;
 mod vpn;
