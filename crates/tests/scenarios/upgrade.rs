@@ -171,6 +171,7 @@ fn fill(lab: &TestLab) {
     sql("CREATE TABLE IF NOT EXISTS kept AS SELECT 'in the old backup' AS note");
     old(lab, &["backup", "create"]);
     place.put("database-time", sql("SELECT clock_timestamp() AT TIME ZONE 'UTC'").trim());
+    read_the_slot(lab);
     sql("INSERT INTO kept VALUES ('after the backup')");
 
     old(lab, &in_replica(&["echo in the old backup > /data/note"]));
@@ -181,6 +182,18 @@ fn fill(lab: &TestLab) {
 
     place.put("old-runs", &old(lab, &["audit", "show", "--json", "-n", "999"]).out);
     place.put("steady-before", &on_all(BOOTED, |arguments| old(lab, arguments)));
+}
+
+/// The copies of a new slot can be invalid, until its first reader makes Patroni copy it again.
+fn read_the_slot(lab: &TestLab) {
+    let read = "SELECT count(*) FROM pg_logical_slot_get_changes('feed', NULL, NULL)";
+    old(lab, &["psql", "-d", "app", "--", "-c", read]);
+
+    let is_valid = "runuser -u postgres -- psql -Atc \"SELECT invalidation_reason IS NULL \
+                    FROM pg_replication_slots WHERE slot_name = 'feed'\" 2> /dev/null || true";
+    wait_until("each instance has the slot", || {
+        on_all(is_valid, |arguments| old(lab, arguments)) == "t\nt\nt\n"
+    });
 }
 
 fn upgrade(lab: &TestLab) {
