@@ -88,13 +88,31 @@ async fn a_cancelled_migration_is_neither_repeated_nor_a_success() {
 async fn ctrl_c_cancels_a_migration() {
     let host = control_plane(None, job("active"), &[]);
     let (cluster, settings) = (cluster(&host), settings_of(&spec(SETTINGS).fleet.apps["shop"]));
-    cluster.cancel.cancel();
-
     let release = settings.release("shop", Origin::default());
-    let error = Box::pin(super::migrate(&cluster, &release, false)).await.unwrap_err();
+    let migrate = Box::pin(super::migrate(&cluster, &release, false));
+    let interrupt = async {
+        while started(&host) == (0, 0) {
+            tokio::task::yield_now().await;
+        }
+        cluster.cancel.cancel();
+    };
+
+    let error = tokio::join!(migrate, interrupt).0.unwrap_err();
 
     assert_eq!(error.message, "shop: the migration was cancelled: the deploy was stopped");
     assert_eq!((count(&host, "delete pod"), inputs_with(&host, "EndSessions").len()), (1, 2));
+}
+
+#[tokio::test]
+async fn no_migration_starts_after_ctrl_c() {
+    let host = control_plane(None, job("active"), &[]);
+    let (cluster, settings) = (cluster(&host), settings_of(&spec(SETTINGS).fleet.apps["shop"]));
+    cluster.cancel.cancel();
+
+    let release = settings.release("shop", Origin::default());
+    Box::pin(super::migrate(&cluster, &release, false)).await.unwrap_err();
+
+    assert_eq!((started(&host), inputs_with(&host, "Stamp").len()), ((0, 0), 0));
 }
 
 #[tokio::test]
