@@ -1,13 +1,12 @@
 //! Makes commands work as if the sites that were given up did not exist.
 
-use ennead_model::CloudInventory;
 use ennead_model::inventory::LOST;
+use ennead_model::{CloudInventory, SiteName};
 use ennead_planner::plan::lost_site::{hide_lost, lost_site_of};
 use ennead_planner::plan::rejoin_site::REJOIN;
 use ennead_terminal::error::CommandError;
 
 use super::{Purpose, Session};
-use crate::site::not_given_up;
 use crate::{Global, VersionRule};
 
 impl Session {
@@ -44,4 +43,11 @@ impl Session {
         hide_lost(whole, cloud);
         Ok(())
     }
+}
+
+/// The error for a server of a lost site that no promotion has switched off and labelled.
+pub(crate) fn not_given_up(site: &SiteName, server: &str) -> CommandError {
+    CommandError::blocked(format!("the spec calls {site} lost, but {server} is not given up"))
+        .hint("if `ennead site promote` was interrupted, run it again")
+        .hint(format!("if {site} has rejoined, remove `lost_sites` from the spec"))
 }

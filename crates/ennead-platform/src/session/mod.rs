@@ -54,6 +54,7 @@ use ennead_vault::{Resolver, Vault};
 use futures::StreamExt as _;
 pub use interrupt::cancelled_by_ctrl_c;
 pub use lock::ChangeLock;
+pub(crate) use lost_sites::not_given_up;
 use offline_cache::{Remembered, exists_in_cloud, secrets_elsewhere};
 pub use preflight::check_cloud;
 use secrecy::ExposeSecret as _;

@@ -98,10 +98,3 @@ pub fn warnings(spec: &Spec, inventory: &Inventory) -> Vec<String> {
     }
     warnings
 }
-
-/// The error for a server of a lost site that no promotion has switched off and labelled.
-pub(crate) fn not_given_up(site: &SiteName, server: &str) -> CommandError {
-    CommandError::blocked(format!("the spec calls {site} lost, but {server} is not given up"))
-        .hint("if `ennead site promote` was interrupted, run it again")
-        .hint(format!("if {site} has rejoined, remove `lost_sites` from the spec"))
-}

@@ -7,10 +7,10 @@ use ennead_terminal::confirm::require_name;
 use ennead_terminal::error::CommandError;
 use ennead_terminal::ui;
 
-use super::{not_given_up, require_newest, require_site, write_lost_sites};
+use super::{require_newest, require_site, write_lost_sites};
 use crate::Global;
 use crate::operation::{announce, execute_at_once, refuse, refuse_blocked};
-use crate::session::Session;
+use crate::session::{Session, not_given_up};
 
 /// Clears the servers that have survived, and puts the site back into the spec. With `dry_run`,
 /// only returns the plan.
