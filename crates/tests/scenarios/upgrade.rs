@@ -187,7 +187,7 @@ fn fill(lab: &TestLab) {
 /// The copies of a new slot can be invalid, until its first reader makes Patroni copy it again.
 fn read_the_slot(lab: &TestLab) {
     let read = "SELECT count(*) FROM pg_logical_slot_get_changes('feed', NULL, NULL)";
-    old(lab, &["psql", "-d", "app", "--", "-c", read]);
+    old(lab, &["psql", "-d", "app", "--superuser", "--", "-c", read]);
 
     let is_valid = "runuser -u postgres -- psql -Atc \"SELECT invalidation_reason IS NULL \
                     FROM pg_replication_slots WHERE slot_name = 'feed'\" 2> /dev/null || true";
