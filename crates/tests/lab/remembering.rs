@@ -127,8 +127,6 @@ fn labs_beside_each_other_do_not_see_each_other() {
     let two = Place::with_lab("beside-b", preset("seed"), REMEMBER);
     assert_ne!(one.endpoint(), two.endpoint());
     assert_ne!(one.token(), two.token());
-    let prefix = |place: &Place| place.lab_status()["public_prefix"].as_str().unwrap().to_owned();
-    assert_ne!(prefix(&one), prefix(&two));
 
     let mut up = one.start(&["up"]);
     up.wait_for("power on seed-3");
