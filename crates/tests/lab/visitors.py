@@ -176,8 +176,9 @@ def a_visitor_who_gives_up_is_logged_as_499(log):
     with connect(PROXY) as connection:
         connection.sendall(head("/api/long", ["X-Forwarded-For: 203.0.113.99"]))
         assert ask(STRANGER)[0] == 200
+        # Before giving up: otherwise that line may come first, and be skipped here.
+        assert '"status":200' in logged(log, STRANGER)
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
-    assert '"status":200' in logged(log, STRANGER)
     assert '"status":499' in (line := logged(log, "203.0.113.99")), line
 
 
