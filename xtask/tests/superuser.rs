@@ -5,13 +5,14 @@ use std::path::Path;
 use std::process::Command;
 
 /// The files below `crates/` that may name the `psql` binary, and why that is safe.
-const MAY_START_PSQL: [(&str, &str); 12] = [
+const MAY_START_PSQL: [(&str, &str); 13] = [
     ("ennead-backup/src/restore/scratch_database.rs", "fixed SQL"),
     ("ennead-backup/src/restore/copy.rs", "`psql --copy`, in the sandbox"),
     ("ennead-components/src/postgres/client.rs", "fixed SQL, a stand-in, or `psql --superuser`"),
     ("ennead-components/src/postgres/apply.rs", "tries the login of `app`"),
     ("ennead-components/src/postgres/plan.rs", "installs a faster wrapper"),
     ("ennead-components/src/postgres/templates/end-readers", "fixed SQL"),
+    ("ennead-components/src/postgres/templates/read-kept", "fixed SQL"),
     ("ennead-components/src/postgres/templates/role-changed", "PgBouncer's console"),
     ("ennead-components/src/pooler/plan.rs", "PgBouncer's console"),
     ("ennead-components/src/prometheus/templates/ask-database", "fixed SQL, as `app`"),
