@@ -21,7 +21,8 @@ groups:
           runbook: "`ennead ssh NODE -- patronictl -c /etc/patroni/config.yml list`; stop patroni on the one without the lock"
       - alert: DatabaseWithoutReplica
         expr: ennead_database_alone == 1
-        for: 1m
+        # The metric is written every two minutes, and one sample may be from a switchover.
+        for: 150s
         keep_firing_for: 2m
         labels: { severity: critical }
         annotations:

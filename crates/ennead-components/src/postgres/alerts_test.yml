@@ -16,12 +16,12 @@ tests:
   - name: the moment after a failover causes no alert, a primary that stays alone does
     interval: 15s
     input_series:
-      - { series: 'ennead_database_alone{instance="d1"}', values: "1 1 0 0 1x20" }
+      - { series: 'ennead_database_alone{instance="d1"}', values: "1x8 0 0 1x20" }
     alert_rule_test:
-      - { alertname: DatabaseWithoutReplica, eval_time: 90s, exp_alerts: [] }
+      - { alertname: DatabaseWithoutReplica, eval_time: 150s, exp_alerts: [] }
     promql_expr_test:
       - expr: ALERTS{alertname="DatabaseWithoutReplica", alertstate="firing"}
-        eval_time: 3m
+        eval_time: 6m
         exp_samples: [{ labels: 'ALERTS{alertname="DatabaseWithoutReplica", alertstate="firing", instance="d1", severity="critical"}', value: 1 }]
   - name: no member answers
     interval: 15s
