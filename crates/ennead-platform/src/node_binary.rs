@@ -1,6 +1,7 @@
 //! Finds the ennead that runs on the nodes: a build of the same code for Linux on x86-64.
 
 use camino::{Utf8Path, Utf8PathBuf};
+use ennead_executor::nodes::cache_about;
 use ennead_host::files;
 use ennead_terminal::error::{CommandError, OrExit as _};
 use ennead_terminal::exit_code::Exit;
@@ -37,8 +38,18 @@ pub fn find(build: Build) -> Result<Utf8PathBuf, CommandError> {
 }
 
 fn require_same_code(path: &Utf8Path, version: &str) -> Result<(), CommandError> {
+    // Every command asks this, and reading the binary would take most of its memory.
+    let cache = cache_about(path, "version");
+    let cached = cache.as_deref().and_then(|cache| files::read_text(cache).ok().flatten());
+    if cached.as_deref() == Some(version) {
+        return Ok(());
+    }
+
     let binary = files::read(path).or_exit(Exit::Usage)?.unwrap_or_default();
     if memchr::memmem::find(&binary, version.as_bytes()).is_some() {
+        if let Some(Err(error)) = cache.map(|cache| files::write(&cache, version)) {
+            tracing::debug!(%error, "the binary's version is not cached");
+        }
         return Ok(());
     }
 

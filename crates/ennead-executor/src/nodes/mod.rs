@@ -13,5 +13,5 @@ mod reach;
 pub use error::NodeError;
 pub use host::PoolHost;
 pub use pool::{NodeAccess, NodePool, Tested};
-pub use program::{Directories, Program, check_program};
+pub use program::{Directories, Program, cache_about, check_program};
 pub use reach::Reached;

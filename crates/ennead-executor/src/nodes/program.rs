@@ -53,7 +53,7 @@ impl Program {
     /// Reads the binary. Hashing it would take a third of a command's CPU time, so its digest is
     /// cached until the file changes or this machine reboots.
     pub async fn load(path: &Utf8Path) -> Result<Self, NodeError> {
-        let cache = digest_cache(path);
+        let cache = cache_about(path, "digest");
         let cached = cache.as_deref().and_then(|cache| files::read_text(cache).ok().flatten());
         let sha256 = if let Some(cached) = cached {
             cached
@@ -93,16 +93,16 @@ impl Program {
     }
 }
 
-/// Returns the path at which a file's digest is cached. Every change of the file gives another
-/// path.
-fn digest_cache(path: &Utf8Path) -> Option<Utf8PathBuf> {
+/// Returns the path at which a `fact` about a large file is cached. Every change of the file gives
+/// another path.
+pub fn cache_about(path: &Utf8Path, fact: &str) -> Option<Utf8PathBuf> {
     let file = path.metadata().ok()?;
     let directory = environment::runtime_directory().join("digests");
     files::make_private_directory(&directory).ok()?;
 
     let (changed_s, changed_ns) = (file.ctime(), file.ctime_nsec());
     let name = format!("{}-{}-{}-{changed_s}.{changed_ns}", file.dev(), file.ino(), file.len());
-    Some(directory.join(name))
+    Some(directory.join(format!("{name}-{fact}")))
 }
 
 /// Returns an error if a binary could not start on servers with this image.
