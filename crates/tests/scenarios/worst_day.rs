@@ -53,6 +53,10 @@ fn lose_ashburn(lab: &TestLab) {
     wait_until("Hillsboro has all rows", || {
         lab.on(SURVIVOR, count).out.trim() == before.to_string()
     });
+    wait_until("Hillsboro has the job", || {
+        lab.place.ennead(&["redis-cli", "--cache", "visits", "SET", "job", "kept"]);
+        lab.on(SURVIVOR, "grep -rq kept /var/lib/valkey/caches/visits").code == 0
+    });
     destroy(lab, &ASHBURN);
 
     // Each refusal names the next command.
@@ -66,6 +70,7 @@ fn lose_ashburn(lab: &TestLab) {
     lab.run("up").succeeds().says("ennead deploy");
     lab.run("deploy").succeeds();
     assert!(count_a_visit(lab) > before);
+    assert_eq!(lab.run("redis-cli --cache visits GET job").succeeds().out.trim(), "kept");
     lab.expect_settled();
     lab.run("backup create").succeeds();
 }

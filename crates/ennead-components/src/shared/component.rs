@@ -134,6 +134,8 @@ pub struct Component {
     /// Whether its instances elect a leader. Without a leader they serve no requests, so a single
     /// instance cannot become healthy alone.
     pub has_leader: bool,
+    /// Whether a new instance can be the leader that broken ones are waiting for.
+    pub new_instance_may_lead: bool,
     pub declare: &'static Declare,
     pub offers: &'static Declare,
     /// Returns the host name under which every node finds its instances.
@@ -178,6 +180,7 @@ impl Component {
             place: |_, _| {},
             has_quorum: false,
             has_leader: false,
+            new_instance_may_lead: false,
             declare,
             offers: declare,
             host_name: |_| None,

@@ -89,12 +89,12 @@ impl Local<'_> {
         let saved = line.and_then(|line| line.split(' ').next()?.parse().ok()).filter(is_member);
 
         // A new cache reaches one node after another, and each node must make the same choice as
-        // those before it.
+        // those before it. So must a node that replaces the primary.
         let mut chosen = others.iter().map(|it| it.source.unwrap_or(it.address));
         Ok(self
             .leader(&others)
             .or(saved)
-            .or_else(|| chosen.find(|it| *it != own && is_member(it)))
+            .or_else(|| chosen.find(is_member))
             .or_else(|| self.nodes.all.first().copied())
             .unwrap_or(own))
     }
@@ -123,6 +123,9 @@ impl Local<'_> {
     async fn follow(&self, cache: &Cache) -> Result<bool, ComponentError> {
         let primary = self.primary(cache).await?;
         let source = Some(primary).filter(|it| *it != self.nodes.own);
+        if source.is_none() {
+            self.recover_data(cache).await?;
+        }
 
         self.write(&cache.role_path(), role(cache, source)).await?;
         Ok(true)

@@ -76,6 +76,7 @@ pub(super) struct Info {
     pub replicas: usize,
     /// Whether it has used nine tenths of its memory, and may not evict every key.
     pub is_full: bool,
+    pub has_keys: bool,
     /// Replication offset in bytes.
     pub offset: u64,
     /// Lowest offset among the replicas that still answer, as the primary knows it. Sentinel
@@ -84,7 +85,7 @@ pub(super) struct Info {
 }
 
 impl Info {
-    /// Reads the output of `INFO replication memory`.
+    /// Reads the output of `INFO replication memory keyspace`.
     fn read(address: Ipv4Addr, text: &str) -> Option<Self> {
         let value = |name: &str| {
             text.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(':'))
@@ -100,6 +101,7 @@ impl Info {
 
         Some(Self {
             is_full: !makes_room && memory.is_some_and(|(used, limit)| used > limit / 10 * 9),
+            has_keys: text.lines().any(|line| line.starts_with("db") && line.contains(":keys=")),
             address,
             is_primary: value("role")? == "master",
             follows: value("master_link_status") == Some("up"),
@@ -130,8 +132,16 @@ impl<'a> Local<'a> {
     /// Runs a [`client`], and returns its output. The host must be the local one: over SSH, the
     /// environment with the password would be an argument.
     pub(super) async fn run(&self, command: Command) -> Result<String, ComponentError> {
+        self.run_within(ANSWER_DEADLINE, command).await
+    }
+
+    pub(super) async fn run_within(
+        &self,
+        timeout: Duration,
+        command: Command,
+    ) -> Result<String, ComponentError> {
         let command = command.env(PASSWORD_VARIABLE, self.read(PASSWORD_PATH).await?.trim());
-        Ok(self.host.run_ok(&command.deadline(ANSWER_DEADLINE)).await?.stdout_text())
+        Ok(self.host.run_ok(&command.deadline(timeout)).await?.stdout_text())
     }
 
     /// Runs a command whose answer must be `OK`. `what` says what has failed otherwise.
@@ -147,7 +157,8 @@ impl<'a> Local<'a> {
         cache: &Cache,
         address: Ipv4Addr,
     ) -> Result<Info, ComponentError> {
-        let command = client(address, cache.port).args(["INFO", "replication", "memory"]);
+        let command =
+            client(address, cache.port).args(["INFO", "replication", "memory", "keyspace"]);
         let output = self.run(command).await?;
 
         Info::read(address, &output).ok_or_else(|| {

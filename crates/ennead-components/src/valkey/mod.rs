@@ -5,6 +5,7 @@ mod apply;
 mod caches;
 mod check;
 mod instance;
+mod lost_disk;
 mod observe;
 mod plan;
 mod spec;
@@ -47,6 +48,7 @@ pub static COMPONENT: Component = Component {
     after: &[components::BASE, components::WIREGUARD, components::DISKS, components::CACHE_PROXY],
     check: check::check,
     has_leader: true,
+    new_instance_may_lead: true,
     phased_secrets: &[ADMIN_SECRET, PROBE_SECRET],
     observe: |host| observed(observe::observe(host)),
     warnings: warnings::<observe::Status>,

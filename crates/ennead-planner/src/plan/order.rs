@@ -147,6 +147,17 @@ impl Arrangement<'_> {
         if !broken().all(|need| self.nodes.is_plain_repair(need)) {
             reach_ids.extend(broken().map(|need| reach_id(&need.order.node)));
         }
+
+        // Such members start together, because any of them may be the one that others wait for.
+        let comes_first = |need: &Need| {
+            let is_new = need.standing == Standing::Absent;
+            is_new && need.component.new_instance_may_lead && broken().next().is_some()
+        };
+        let new = needs.iter().filter(|need| comes_first(need));
+        let mut steps: Vec<Step> =
+            new.map(|need| self.step(need, Vec::new(), Vec::new())).collect();
+        let added: Vec<StepId> = steps.iter().map(|step| step.id.clone()).collect();
+
         let repair = |need: &Need, mut before: Vec<StepId>| {
             before
                 .extend(reach_ids.iter().filter(|id| **id != reach_id(&need.order.node)).cloned());
@@ -156,7 +167,7 @@ impl Arrangement<'_> {
         let (first, doubtful): (Vec<&Need>, Vec<&Need>) = broken().partition(|need| {
             self.nodes.is_plain_repair(need) || self.nodes.leaderless.contains(need.component.name)
         });
-        let mut steps: Vec<Step> = first.into_iter().map(|need| repair(need, Vec::new())).collect();
+        steps.extend(first.into_iter().map(|need| repair(need, added.clone())));
         let mut previous: Vec<StepId> = steps.iter().map(|step| step.id.clone()).collect();
 
         // No gates: two broken members would wait for each other's health forever.
@@ -167,6 +178,7 @@ impl Arrangement<'_> {
         }
 
         let mut chain: Vec<&Need> = needs.iter().filter(|need| !is_broken(need)).copied().collect();
+        chain.retain(|need| !comes_first(need));
         chain.sort_by_key(|need| (need.standing != Standing::Absent, need.may_lead, need.leads));
         let absent = chain.iter().filter(|need| need.standing == Standing::Absent);
         let mut pending: BTreeSet<&NodeName> = absent.map(|need| &need.order.node).collect();
