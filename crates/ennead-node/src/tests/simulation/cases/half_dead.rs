@@ -192,3 +192,16 @@ async fn a_full_disk_does_not_use_up_the_move_for_a_bad_network() {
         platform.expect(has_moved, &format!("the primary moves after {fault:?}"));
     }
 }
+
+/// Patroni alone would need half a minute.
+#[tokio::test(start_paused = true)]
+async fn a_primary_that_hears_nobody_is_replaced_at_once() {
+    let mut platform = Simulation::of_preset("default").await;
+    let primary = platform.state().primary().unwrap();
+    let begun = platform.now();
+
+    platform.cause(primary, Fault::OneWay);
+    platform.run_for(seconds(45)).await;
+
+    platform.expect(platform.outage_after(begun) < seconds(15), "visitors are served again");
+}
