@@ -2,6 +2,7 @@
 
 use std::sync::atomic::AtomicBool;
 
+use super::WORKERS;
 use super::crm::{sql, while_writing, write};
 use crate::europe::named;
 use crate::lab::{TestLab, wait_until};
@@ -12,6 +13,10 @@ use ennead_tests::{Answer, Exit};
 const SURVIVOR: &str = "crm-ctrl-hil-1";
 const PROMOTE: &str = "site promote hil --confirm hil";
 const UNFENCED: [&str; 7] = ["site", "promote", "hil", "--confirm", "hil", "--unfenced", "crm"];
+const PARTITION: &str = "lab fault partition --from ash --to hil";
+/// The first three are a majority of its etcd.
+const ASHBURN: [&str; 6] =
+    ["crm-ctrl-ash-1", "crm-ctrl-ash-2", "crm-svc-ash-1", BURNT, WORKERS[0], WORKERS[1]];
 /// Its database node does not survive.
 const BURNT: &str = "crm-svc-ash-2";
 
@@ -20,7 +25,7 @@ pub(super) fn visit_during(lab: &TestLab, drill: &dyn Fn() -> Answer) {
     let (spec, hillsboro, stop) = (lab.place.spec(), hillsboro(lab), AtomicBool::new(false));
     let preview = lab.run("site promote hil --dry-run").succeeds().says("would be refused");
     print!("{}{}", preview.err, preview.out);
-    preview.prints("rebuild etcd, promote, write alone");
+    preview.prints("promote, write alone");
 
     std::thread::scope(|scope| {
         scope.spawn(|| write_until(&stop, |address| write(lab, address), &hillsboro));
@@ -43,32 +48,38 @@ pub(super) fn promote_without_the_cloud(lab: &TestLab) {
     let (spec, primary) = (lab.place.spec(), lab.primary());
     lab.sql_on(&primary, "DROP TABLE IF EXISTS last; CREATE TABLE last (what text)");
 
-    let block = "nft add table inet lag '{ chain out { type filter hook output priority 0; \
-                 tcp dport 5432 ip daddr 10.2.0.0/24 drop; }; }'";
+    let block = "nft add table inet lag '{ chain wal { type filter hook input priority 0; \
+                 tcp sport 5432 ip saddr 10.2.0.0/24 drop; }; }'";
     lab.on_ok(SURVIVOR, block);
     lab.sql_on(&primary, "INSERT INTO last VALUES ('archived')");
     let segment = lab.sql_on(&primary, "SELECT pg_walfile_name(pg_switch_wal())");
     let find = format!("find /var/lib/pgbackrest -name '{}*'", segment.trim());
     wait_until("Hillsboro's backups have it", || !lab.on_ok("crm-svc-hil-1", &find).is_empty());
 
-    lab.run("lab fault partition --from ash --to hil").succeeds();
+    lab.run(PARTITION).succeeds();
     lab.sql_on(&primary, "INSERT INTO last VALUES ('only in Ashburn')");
     lab.run(PROMOTE).fails_with(Exit::Blocked).says("still serves");
 
     lab.run("lab fault dead-host --servers ash").succeeds();
-    lab.on_ok(SURVIVOR, "nft delete table inet lag");
     lab.run(PROMOTE).fails_with(Exit::Usage).says("The backups have commits").says("--unfenced");
     assert_eq!(lab.place.spec(), spec);
 
     let mut first = lab.place.start(&UNFENCED);
-    first.wait_for("rebuild etcd");
+    first.wait_for(&format!("done {SURVIVOR}: rebuild etcd"));
     first.kill();
 
-    // Ashburn is back in the middle, with its own etcd and primary.
-    lab.run("lab fault clear").succeeds();
-    wait_until("it has switched itself off", || {
+    let is_off = || {
         lab.place.servers().iter().all(|(_, name, state)| name.contains("-hil-") || state == "off")
-    });
+    };
+    lab.run("lab fault clear").succeeds();
+    wait_until("the cloud has finished its power-offs", is_off);
+    lab.on_ok(SURVIVOR, "nft delete table inet lag");
+
+    // Ashburn is back in the middle, still cut off, with its own etcd and primary.
+    lab.run(PARTITION).succeeds();
+    lab.power(&ASHBURN, "poweron", "running");
+    wait_until("Ashburn has switched itself off", is_off);
+    lab.run("lab fault clear").succeeds();
 
     let mut second = lab.place.start(&UNFENCED);
     second.wait_for("converge firewall");
@@ -84,9 +95,10 @@ pub(super) fn promote_without_the_cloud(lab: &TestLab) {
 pub(super) fn work_without_ashburn(lab: &TestLab) {
     lab.wait_for_health();
     print!("{}", lab.run("status").prints("these promises do not hold: any-one-server").out);
-    assert_eq!(lab.run("up --json").succeeds().json()["steps"], 0);
+    wait_until("`up` has nothing to do", || lab.run("up --json").succeeds().json()["steps"] == 0);
     lab.run("deploy").succeeds();
     lab.run("backup create").succeeds();
+    lab.run("redis-cli SET job alone").succeeds().prints("OK");
     lab.run("logs promote --since 1h").succeeds().prints("site promote");
 
     // As a colleague who has not got the new spec yet.
@@ -94,10 +106,11 @@ pub(super) fn work_without_ashburn(lab: &TestLab) {
     lab.place.put("ennead.toml", &lab.place.get("before.toml"));
     lab.run("up").fails_with(Exit::Blocked).prints("site rejoin ash");
 
-    let returning = ["crm-ctrl-ash-1", "crm-ctrl-ash-2", "crm-svc-ash-1"];
-    lab.power(&returning, "poweron", "running");
+    let returning = &ASHBURN[..3];
+    lab.power(returning, "poweron", "running");
     for node in returning {
         wait_until("its etcd waits", || lab.on(node, "systemctl list-jobs").out.contains("etcd"));
+        lab.on(node, "/etc/ennead/private-address").says("is not on this node");
     }
     lab.place.put("ennead.toml", &current);
     assert_eq!(named(lab), [hillsboro(lab)]);
@@ -105,12 +118,14 @@ pub(super) fn work_without_ashburn(lab: &TestLab) {
 
 pub(super) fn rejoin(lab: &TestLab) {
     destroy(lab, &[BURNT]);
+    wait_until("the visitor writes", || write(lab, &hillsboro(lab)).is_ok());
     let written = write(lab, &hillsboro(lab)).unwrap();
     lab.run("site rejoin ash --confirm ash").succeeds().says(BURNT);
 
     assert_eq!(lab.place.spec(), lab.place.get("before.toml"));
     assert!(lab.primary().contains("-ash-"));
     assert!(sql(lab, "SELECT id FROM public.activities").contains(&written));
+    lab.run("redis-cli GET job").succeeds().prints("alone");
     while_writing(lab, || drop(lab.run("deploy").succeeds()));
     lab.expect_settled();
 
