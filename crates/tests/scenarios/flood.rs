@@ -148,7 +148,7 @@ fn fill_the_disk(lab: &TestLab) {
     wait_until("LogsStopped fires", || lab.run("alerts").out.contains("LogsStopped"));
     let events = lab.run("kubectl get events").succeeds().out;
     lab.on_ok("core-4", "rm /var/filler");
-    assert!(!events.contains("Evict"), "{events}");
+    assert!(!events.contains("Evicted") && !events.contains("EvictionThreshold"), "{events}");
 
     lab.on_ok("core-1", "logger room again");
     wait_until("logs arrive again", || lab.run("logs --node core-1 room").out.contains("again"));

@@ -89,6 +89,7 @@ fn block_a_table(lab: &TestLab) {
     lab.run("audit report").succeeds();
     let page = lab.place.get("report.html");
     let (_, outages) = page.split_once("<h2>Outages").unwrap();
+    let outages = outages.split("<h2>").next().unwrap();
     assert!(outages.contains("Application crm-api"), "{outages}");
 }
 

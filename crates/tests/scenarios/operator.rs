@@ -79,6 +79,7 @@ fn wait_for_recovery(lab: &TestLab) {
 /// Runs a drill that cuts power. One primary is left afterwards, and the cache has its data.
 pub(super) fn expect_no_harm(lab: &TestLab, drill: &dyn Fn() -> Answer) {
     lab.run("redis-cli -- SET job kept").succeeds();
+    let since = jiff::Timestamp::now().as_second();
     drill();
     wait_for_recovery(lab);
 
@@ -91,7 +92,8 @@ pub(super) fn expect_no_harm(lab: &TestLab, drill: &dyn Fn() -> Answer) {
     let job = lab.run("redis-cli -- GET job").succeeds();
     assert_eq!(job.out.trim(), "kept");
     for node in DATABASES {
-        let hung = "journalctl -u valkey-server@visits --grep 'timeout connecting'";
-        assert_eq!(lab.on(node, hung).code, 1, "the cache of {node} waited for the tunnels");
+        let hung =
+            format!("journalctl -u valkey-server@visits -S @{since} -g 'timeout connecting'");
+        assert_eq!(lab.on(node, &hung).code, 1, "the cache of {node} waited for the tunnels");
     }
 }

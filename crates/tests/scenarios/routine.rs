@@ -1,7 +1,7 @@
 //! Replaces every node of the platform of `./quickstart` while a visitor writes.
 
 use super::checks::Checks;
-use super::lab::TestLab;
+use super::lab::{TestLab, wait_until};
 use super::recover::wait_for_a_backup;
 use super::visitor::while_writing;
 use ennead_tests::Exit;
@@ -94,10 +94,11 @@ fn refuse_sold_out(lab: &TestLab) {
 
 fn make_primary(lab: &TestLab, node: &str) {
     if lab.primary() != node {
-        lab.on_ok(
-            node,
-            &format!("patronictl -c /etc/patroni/config.yml switchover --force --candidate {node}"),
-        );
+        // The primary may be on its way home.
+        wait_until("it is the primary", || {
+            lab.run(&format!("database switchover --to {node}"));
+            lab.primary() == node
+        });
         lab.expect_settled();
     }
 }
