@@ -78,7 +78,7 @@ async fn any<'a, F: Future<Output = Result<bool, ComponentError>>>(
 
 impl Local<'_> {
     /// Returns the node that should be a cache's primary, as this node is about to start.
-    async fn primary(&self, cache: &Cache) -> Result<Ipv4Addr, ComponentError> {
+    pub(super) async fn primary(&self, cache: &Cache) -> Result<Ipv4Addr, ComponentError> {
         let own = self.nodes.own;
         let others = self.inspect_except(cache, own).await;
 
@@ -88,15 +88,29 @@ impl Local<'_> {
         let line = state.lines().find_map(|line| line.strip_prefix(&start));
         let saved = line.and_then(|line| line.split(' ').next()?.parse().ok()).filter(is_member);
 
+        if let Some(known) = self.leader(&others).or(saved) {
+            return Ok(known);
+        }
+
         // A new cache reaches one node after another, and each node must make the same choice as
         // those before it. So must a node that replaces the primary.
-        let mut chosen = others.iter().map(|it| it.source.unwrap_or(it.address));
-        Ok(self
-            .leader(&others)
-            .or(saved)
-            .or_else(|| chosen.find(is_member))
-            .or_else(|| self.nodes.all.first().copied())
-            .unwrap_or(own))
+        for other in &others {
+            let chosen = match other.source {
+                Some(source) => source,
+                // A replica has the role of a primary while it sends its data to one.
+                None => self.monitored_by(cache, other.address).await.unwrap_or(other.address),
+            };
+            if is_member(&chosen) {
+                return Ok(chosen);
+            }
+        }
+        Ok(self.nodes.all.first().copied().unwrap_or(own))
+    }
+
+    /// Returns the primary according to a node's Sentinel, if that answers.
+    async fn monitored_by(&self, cache: &Cache, node: Ipv4Addr) -> Option<Ipv4Addr> {
+        let ask = sentinel(node).args(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &cache.group()]);
+        self.run(ask).await.ok()?.lines().next()?.parse().ok()
     }
 
     /// Writes Sentinel's initial settings if they have changed. Otherwise, Sentinel keeps what it
@@ -121,11 +135,9 @@ impl Local<'_> {
 
     /// Writes the role in which an instance starts. A former primary may be a replica now.
     async fn follow(&self, cache: &Cache) -> Result<bool, ComponentError> {
+        self.keep_surviving_data(cache).await?;
         let primary = self.primary(cache).await?;
         let source = Some(primary).filter(|it| *it != self.nodes.own);
-        if source.is_none() {
-            self.recover_data(cache).await?;
-        }
 
         self.write(&cache.role_path(), role(cache, source)).await?;
         Ok(true)
@@ -274,7 +286,7 @@ impl Local<'_> {
     }
 
     /// Makes the old primary follow. Sentinel would do this too, but only after the pause.
-    async fn demote(
+    pub(super) async fn demote(
         &self,
         cache: &Cache,
         old: Ipv4Addr,

@@ -40,6 +40,8 @@ pub(super) struct Need {
     pub(super) leads: bool,
     /// The same, or its role is unknown.
     pub(super) may_lead: bool,
+    /// Whether it has answered as a replica.
+    pub(super) is_replica: bool,
     /// Whether health is the only reason: sending the order again changes nothing that works.
     pub(super) only_health: bool,
     /// What sending the order can do to the instance.
@@ -246,6 +248,7 @@ fn plan_node(
             standing,
             leads,
             may_lead,
+            is_replica: observed.role() == Some(&Role::Replica),
             only_health,
             risk,
             notices,

@@ -149,9 +149,11 @@ impl Arrangement<'_> {
         }
 
         // Such members start together, because any of them may be the one that others wait for.
+        // A broken member that does not run must come first, because it may have the only data.
+        let only_replicas_wait = broken().next().is_some() && broken().all(|need| need.is_replica);
         let comes_first = |need: &Need| {
             let is_new = need.standing == Standing::Absent;
-            is_new && need.component.new_instance_may_lead && broken().next().is_some()
+            is_new && need.component.new_instance_may_lead && only_replicas_wait
         };
         let new = needs.iter().filter(|need| comes_first(need));
         let mut steps: Vec<Step> =
