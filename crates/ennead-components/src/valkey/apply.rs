@@ -230,10 +230,8 @@ impl Local<'_> {
     async fn step_down(&self, cache: &Cache) -> Result<bool, ComponentError> {
         let (own, group) = (self.nodes.own, cache.group());
         let successor = || async {
-            let ask = sentinel(own).args(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", &group]);
-            let answer = self.run(ask).await.map_err(|error| error.to_string())?;
-            let primary = answer.lines().next().and_then(|it| it.parse::<Ipv4Addr>().ok());
-            primary.filter(|it| *it != own).ok_or("none is primary yet".to_owned())
+            let primary = self.monitored_by(cache, own).await;
+            primary.filter(|it| *it != own).ok_or("its Sentinel names no other primary".to_owned())
         };
 
         // The Sentinels may have been faster.
