@@ -404,7 +404,7 @@ fn only_for_apps(
     let is_for_apps = |step: &Step| {
         let StepAction::Converge { order } = &step.action else { return false };
         let order_in = |fleet: &Fleet| {
-            let context = Context { fleet, inventory, ..spec.context() };
+            let context = Context::observed(fleet, &spec.options, inventory);
             let component = find(order.component.as_str())?;
             Some(order_for(component, &context, fleet.node(order.node.as_str())?))
         };

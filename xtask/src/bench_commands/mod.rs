@@ -15,7 +15,8 @@ use crate::machine::machine;
 const PLAN: &str = include_str!("../../../examples/crm.toml");
 const CRM: &str = include_str!("../../../apps/crm/apps.toml");
 const ROUNDS: usize = 3;
-/// The exit code of a command that works, and has found something.
+/// The exit code of `status` and `alerts` if they have found something. With it, other commands
+/// refuse to work.
 const FINDINGS: i32 = 3;
 const HEAD: &str = "| command | the plan | ten times its size |\n|---|---|---|";
 
@@ -68,7 +69,8 @@ fn seconds(command: &mut Command) -> anyhow::Result<f64> {
     let seconds = began.elapsed().as_secs_f64();
 
     let why = String::from_utf8_lossy(&ended.stderr);
-    let is_done = ended.status.success() || ended.status.code() == Some(FINDINGS);
+    let reports = command.get_args().any(|word| word == "status" || word == "alerts");
+    let is_done = ended.status.success() || reports && ended.status.code() == Some(FINDINGS);
     anyhow::ensure!(is_done, "{command:?} ended with {}:\n{why}", ended.status);
     Ok(seconds)
 }

@@ -37,7 +37,8 @@ pub(super) fn run(binary: &Path) -> anyhow::Result<()> {
 
 /// Writes a spec, a Compose file and secrets, with `times` the plan's nodes and applications.
 fn inputs(times: usize) -> anyhow::Result<tempfile::TempDir> {
-    let mut spec = [PLAN, CRM].concat();
+    let connections = format!("connections_max = {}", 400 + 100 * times);
+    let mut spec = [PLAN, CRM].concat().replace("connections_max = 500", &connections);
     for n in 0..9 * (times - 1) {
         let (site, net) = [("ash", 2), ("ash", 2), ("hil", 1)][n % 3];
         writeln!(spec, "[nodes.worker-{n}]\nsite = \"{site}\"\ntier = \"application\"")?;

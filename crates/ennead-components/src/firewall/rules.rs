@@ -202,10 +202,9 @@ fn refused(port: u16, names: &[ComponentName]) -> String {
 /// cannot distinguish a container from its node, so this node filters the packets.
 fn add_services(rules: &mut Rules<'_>, context: &Context<'_>, node: &Node) {
     let mut services = Vec::new();
-    for owner in context.fleet.nodes.values() {
-        let ports = openings(context, owner).into_iter().map(|opening| opening.port);
+    for (owner, ports) in context.ports_by_node() {
         let mut elements = BTreeSet::new();
-        for port in ports.filter(|port| admits_containers(context, port, node, owner)) {
+        for port in ports.iter().filter(|port| admits_containers(context, port, node, owner)) {
             rules.container_limits.extend(port.container_limit.map(|limit| (port.number, limit)));
             let (address, protocol) = (owner.address, port.protocol.name());
             elements.insert(format!("{address} . {protocol} . {}", port.number));

@@ -65,7 +65,7 @@ fn of_platform(context: &Context<'_>) -> BTreeMap<String, String> {
     );
 
     let fleet = Fleet { apps: BTreeMap::new(), ..context.fleet.clone() };
-    let without_apps = Context { fleet: &fleet, ..*context };
+    let without_apps = context.with_fleet(&fleet);
     for component in ALL {
         let Some(node) = fleet.running(component.name).next() else { continue };
         for secret in component.declare(&without_apps, node).secrets {

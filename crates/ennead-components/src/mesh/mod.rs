@@ -7,7 +7,6 @@ use askama::Template;
 use ennead_model::fleet::Prefix;
 use ennead_model::{ComponentName, Node, Ref, RefKind, components};
 
-use crate::access::openings;
 use crate::action::{boot_script, run_unless, succeeds, sysctl};
 use crate::render::render;
 use crate::wireguard::{IN_USE, SITE_MTU, uses_port};
@@ -56,12 +55,11 @@ fn declare(context: &Context<'_>, node: &Node) -> Declaration {
         neighbours: Vec::new(),
         direct: BTreeSet::new(),
     };
-    for other in context.fleet.nodes.values().filter(|other| other.site == node.site) {
+    for (other, ports) in context.ports_by_node().filter(|(other, _)| other.site == node.site) {
         if other.name != node.name {
             script.neighbours.push(other.address);
         }
-        let ports = openings(context, other).into_iter().map(|opening| opening.port);
-        let direct = ports.filter(|port| port.is_direct);
+        let direct = ports.iter().filter(|port| port.is_direct);
         script.direct.extend(direct.map(|port| (port.protocol.name(), port.number)));
     }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::pin::Pin;
-use std::sync::LazyLock;
+use std::sync::{LazyLock, OnceLock};
 
 use ennead_host::{Host, HostError};
 use ennead_model::{
@@ -11,12 +11,13 @@ use ennead_model::{
 };
 use thiserror::Error;
 
-use crate::declaration::{Declaration, Disruption};
+use crate::access::openings;
+use crate::declaration::{Declaration, Disruption, Port};
 use crate::status::{Metrics, Observed};
 use crate::{Options, Topics};
 
 /// The input of a declaration. Pure data: no host, clock or random source.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone)]
 pub struct Context<'a> {
     pub fleet: &'a Fleet,
     /// The options of all components.
@@ -25,13 +26,33 @@ pub struct Context<'a> {
     /// whether a cluster already exists. Files must not depend on it, or a second run would change
     /// them.
     pub inventory: &'a Inventory,
+    /// Computed once, because every node's firewall and routes need those of all nodes.
+    ports: OnceLock<Vec<Vec<Port>>>,
 }
 
 impl<'a> Context<'a> {
     /// Returns the context of a platform that was not observed.
     pub fn new(fleet: &'a Fleet, options: &'a Options) -> Self {
         static NOTHING: LazyLock<Inventory> = LazyLock::new(Inventory::empty);
-        Self { fleet, options, inventory: &NOTHING }
+        Self::observed(fleet, options, &NOTHING)
+    }
+
+    /// Returns the context of a platform that was observed.
+    pub fn observed(fleet: &'a Fleet, options: &'a Options, inventory: &'a Inventory) -> Self {
+        Self { fleet, options, inventory, ports: OnceLock::new() }
+    }
+
+    /// Returns the context of another fleet, with the same options and observations.
+    #[must_use]
+    pub fn with_fleet(&self, fleet: &'a Fleet) -> Self {
+        Self::observed(fleet, self.options, self.inventory)
+    }
+
+    /// Returns each node with its open ports.
+    pub(crate) fn ports_by_node(&self) -> impl Iterator<Item = (&Node, &Vec<Port>)> {
+        let nodes = self.fleet.nodes.values();
+        let ports_of = |node| openings(self, node).into_iter().map(|it| it.port).collect();
+        nodes.clone().zip(self.ports.get_or_init(|| nodes.map(ports_of).collect()))
     }
 
     /// Returns a warning if only one node lists the component. `message` says what is lost if that

@@ -20,5 +20,5 @@ pub(crate) fn spare_without_apps_mib(context: &Context<'_>, node: &Node) -> u32 
     let fleet = Fleet { apps: BTreeMap::new(), leaving_apps: Vec::new(), ..context.fleet.clone() };
     let mut node = node.clone();
     node.components.retain(|it| it != components::VOLUMES && it != components::VOLUME_BACKUP);
-    spare_mib(&Context { fleet: &fleet, ..*context }, &node)
+    spare_mib(&context.with_fleet(&fleet), &node)
 }

@@ -155,12 +155,7 @@ fn the_commented_supabase_of_each_preset_fits_beside_the_crm() {
 fn the_crm_has_a_replica_for_each_worker_and_keeps_its_connections_beside_supabase() {
     let crm = |platform: &str| {
         let spec = parse_spec(&[platform, CRM].concat(), Catalogue::embedded()).spec.unwrap();
-        let inventory = ennead_model::Inventory::empty();
-        let context = ennead_components::Context {
-            fleet: &spec.fleet,
-            options: &spec.options,
-            inventory: &inventory,
-        };
+        let context = spec.context();
         let connections = ennead_components::postgres::shares(&context).named["crm"];
         (spec.fleet.apps["crm-api"].replicas, connections)
     };

@@ -108,7 +108,7 @@ pub struct PlanInput<'a> {
 
 impl<'a> PlanInput<'a> {
     fn context(&self) -> Context<'a> {
-        Context { fleet: self.fleet, options: self.options, inventory: self.inventory }
+        Context::observed(self.fleet, self.options, self.inventory)
     }
 }
 

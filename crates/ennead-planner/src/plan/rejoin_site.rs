@@ -73,7 +73,7 @@ fn refuse_inherited_databases(steps: &mut Steps<'_>, site: &SiteName) {
 }
 
 fn clear(steps: &mut Steps<'_>, node: &Node) {
-    let (context, server) = (steps.context, || node.name.to_string());
+    let (context, server) = (steps.context.clone(), || node.name.to_string());
     fence(steps, node);
     steps.in_cloud(
         node,

@@ -114,7 +114,7 @@ impl Steps<'_> {
     /// Removes a component from a node, once the instances on other nodes are ready. `gone` lists
     /// the nodes from which earlier steps remove it.
     pub(super) fn remove(&mut self, component: &Component, node: &Node, gone: &BTreeSet<NodeName>) {
-        let (name, context) = (component.name, self.context);
+        let (name, context) = (component.name, self.context.clone());
         let stays = |other: &&Node| {
             other.name != node.name && !gone.contains(&other.name) && self.counts(name, &other.name)
         };
@@ -137,7 +137,7 @@ impl Steps<'_> {
         {
             let mut fleet = context.fleet.clone();
             fleet.nodes.retain(|_, it| it.name == last.name || !it.components.contains(name));
-            let settings = postgres::apply_settings(&Context { fleet: &fleet, ..context });
+            let settings = postgres::apply_settings(&context.with_fleet(&fleet));
             let order = self.one_time_order(&last.name, name, vec![settings.to_node_action()]);
             self.send(node, &format!("commit-alone/{}", last.name), order);
         }

@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use ennead_components::{ALL, Component, Context, base, find, kubernetes, order_for};
+use ennead_components::{ALL, Component, base, find, kubernetes, order_for};
 use ennead_model::inventory::{LABEL_REBUILDS, with_maintenance};
 use ennead_model::{
     Blocked, Catalogue, CloudAction, ComponentName, Fleet, Health, Inventory, Known, Node,
@@ -321,8 +321,7 @@ fn forget_address(steps: &mut Steps<'_>, input: &PlanInput<'_>, node: &Node) {
     fleet.nodes.remove(&node.name);
 
     for other in fleet.nodes.values() {
-        let mut order =
-            order_for(&base::COMPONENT, &Context { fleet: &fleet, ..steps.context }, other);
+        let mut order = order_for(&base::COMPONENT, &steps.context.with_fleet(&fleet), other);
         order.digest = order.digest_with(input.fingerprints).ok();
         order.generation = steps.generation;
         let what = format!("leave-host-names/{}", other.name);

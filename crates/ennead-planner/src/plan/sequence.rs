@@ -67,7 +67,7 @@ impl<'a> Steps<'a> {
     pub(super) fn new(input: &'a PlanInput<'a>, fleet: &'a Fleet) -> Self {
         Self {
             input,
-            context: Context { fleet, ..input.context() },
+            context: input.context().with_fleet(fleet),
             generation: input.inventory.generation().saturating_add(1),
             why: String::new(),
             volumes: Placement::of(input),

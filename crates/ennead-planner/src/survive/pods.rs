@@ -6,7 +6,7 @@
 
 use ennead_components::kubelet::Room;
 use ennead_components::{Context, Options, home, kubernetes};
-use ennead_model::{App, AppName, Fleet, Inventory, components};
+use ennead_model::{App, AppName, Fleet, components};
 
 use super::layout::{Layout, servers};
 use super::outcome::{Outcome, Reason, Verdict};
@@ -72,7 +72,7 @@ pub(super) fn place(fleet: &Fleet, options: &Options) -> Pods {
     };
 
     let counts = |app: &&App| app.replicas > 0 && app.schedule.is_none() && app.volumes.is_empty();
-    let context = Context { fleet, options, inventory: &Inventory::empty() };
+    let context = Context::new(fleet, options);
     let always = fleet.apps.values().filter(|app| app.schedule.is_none());
     Pods {
         room: fleet.running(components::KUBELET).map(|it| Room::of_worker(&context, it)).collect(),

@@ -34,7 +34,7 @@ impl Operator {
     /// Returns the fingerprints of everything that orders for this inventory refer to.
     pub(crate) fn fingerprints(&self, inventory: &Inventory) -> Fingerprints {
         let fleet = with_departing(&self.fleet, inventory);
-        let context = Context { fleet: &fleet, options: &self.options, inventory };
+        let context = Context::observed(&fleet, &self.options, inventory);
 
         let mut references = Vec::new();
         for node in fleet.nodes.values() {
@@ -75,7 +75,7 @@ impl Operator {
         if plan.steps.iter().any(|step| step.task.is_some()) {
             fleet.nodes.retain(|name, _| inventory.cloud.servers.contains_key(name.as_str()));
         }
-        let context = Context { fleet: &fleet, options: &self.options, inventory: &inventory };
+        let context = Context::observed(&fleet, &self.options, &inventory);
         self.world.set_members(&context, &self.components);
 
         let mut plan = plan.clone();
