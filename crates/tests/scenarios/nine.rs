@@ -1,4 +1,4 @@
-//! The plan on its nine servers: the default preset with the CRM, and sites a continent apart.
+//! The plan on its nine servers: the default preset with the CRM.
 //!
 //! `docs/reference/plan.md` names these checks beside the lines that they show.
 
@@ -28,7 +28,7 @@ const MEMORY_KB_MIN: u64 = 11_000_000;
 pub(super) fn checks() -> Checks {
     let apps = include_str!("../../../apps/crm/apps.toml");
     let spec = [preset("default"), apps, reach::APP, alerts::WEBHOOK].concat();
-    let mut checks = Checks::on(Platform::with_options(&spec, &["--distance", "real"]));
+    let mut checks = Checks::on(Platform::new(&spec));
 
     // First, because a running platform leaves builds little CPU time.
     checks.require("the images are built", build);
@@ -64,11 +64,10 @@ pub(super) fn checks() -> Checks {
         losses::write_during,
     );
     checks.mark_as_shortcut();
-    checks.around_drill(
-        "every promise is proven",
-        "all --yes --json --rto-limit 300",
-        losses::write_during,
-    );
+    let all = "all --yes --json --rto-limit 300";
+    checks.around_drill("every promise is proven", all, |lab, drill| {
+        far_apart(lab, || losses::write_during(lab, drill));
+    });
 
     checks.run("each critical alert arrives once while a Prometheus is lost", |lab| {
         alerts::expect_each_once(lab, "crm-svc-ash-1");
@@ -77,16 +76,25 @@ pub(super) fn checks() -> Checks {
     checks.around_drill(
         "Ashburn loses power, Hillsboro is promoted, and Ashburn rejoins",
         "site-promotion --rto-limit 300",
-        ashburn::visit_during,
+        |lab, drill| far_apart(lab, || ashburn::visit_during(lab, drill)),
     );
     let name = "Ashburn hangs and returns, and the promotion is killed twice";
-    let promoted = checks.run(name, ashburn::promote_without_the_cloud);
+    let promoted =
+        checks.run(name, |lab| far_apart(lab, || ashburn::promote_without_the_cloud(lab)));
     checks.after(&promoted, "Hillsboro alone is a platform", ashburn::work_without_ashburn);
     checks.after(&promoted, "Ashburn's last commits can be read once it is back", ashburn::rejoin);
 
     // Last, because its replicas take CPU time from the others.
     checks.run("the spec's Supabase serves its REST API and Realtime", add_supabase);
     checks
+}
+
+/// Puts the sites a continent apart meanwhile. The lab delays each packet in userspace, so other
+/// checks leave that CPU time to the servers.
+fn far_apart(lab: &TestLab, work: impl FnOnce()) {
+    lab.run("lab up --distance real").succeeds();
+    work();
+    lab.run("lab up --distance hil:ash=0ms").succeeds();
 }
 
 fn build(lab: &TestLab) {

@@ -83,9 +83,9 @@ fn links(spec: &Spec, alert: &Firing) -> [String; 2] {
     }
 
     // The dashboard of the component that declares the alert, or else the overview.
-    let context = spec.context();
+    let context = &spec.context();
     let offers = spec.fleet.nodes.values().flat_map(|node| {
-        components_of(&context, node).into_iter().map(move |it| it.offers(&context, node))
+        components_of(context, node).into_iter().map(move |it| it.offers(context, node))
     });
     let rule = format!("alert: {}\n", alert.name);
     let dashboard = offers
