@@ -4,20 +4,19 @@ use ennead_compose::{Assignment, read_env, shared_secret};
 use ennead_deploy::find;
 use ennead_host::{clock, input, terminal};
 use ennead_model::AppName;
-use ennead_platform::Global;
-use ennead_platform::session::{OperatorVault, check_spec};
+use ennead_platform::session::OperatorVault;
+use ennead_spec::Spec;
 
 use crate::error::{CommandError, OrExit as _};
 use crate::exit_code::Exit;
 use crate::ui;
 
 pub(super) fn run(
-    global: &Global,
+    spec: &Spec,
     vault: &mut OperatorVault,
     name: &AppName,
 ) -> Result<(), CommandError> {
-    let (spec, _) = check_spec(&global.spec)?.accepted()?;
-    let app = find(&spec, name)?;
+    let app = find(spec, name)?;
 
     let usage = format!("ennead secret import {name} < .env");
     if terminal::is_typed() {

@@ -9,7 +9,7 @@ use ennead_access::lockout::Up;
 use ennead_access::lockout::advice::why_immutable;
 use ennead_host::{PrivateDirectory, clock, environment, files, terminal};
 use ennead_platform::Global;
-use ennead_platform::session::{OperatorVault, vault_error};
+use ennead_platform::session::{OperatorVault, check_spec, vault_error};
 use ennead_terminal::confirm::require_name;
 use ennead_vault::{SecretFacts, Vault, is_login};
 use secrecy::{ExposeSecret as _, SecretString};
@@ -50,12 +50,13 @@ pub(crate) async fn run(
     command: &SecretsCommand,
     up: &impl Up,
 ) -> Result<Exit, CommandError> {
-    let mut vault = OperatorVault::of_spec(global)?;
+    let (spec, _) = check_spec(&global.spec)?.accepted()?;
+    let mut vault = OperatorVault::of(global, &spec);
     match command {
         SecretsCommand::List { json } => list(&vault.open(false)?, *json),
         SecretsCommand::Set { name, empty } => set(&mut vault, name, *empty).await?,
         SecretsCommand::Remove { name, confirm } => remove(&mut vault, name, confirm.as_deref())?,
-        SecretsCommand::Import { app } => import::run(global, &mut vault, app)?,
+        SecretsCommand::Import { app } => import::run(&spec, &mut vault, app)?,
         SecretsCommand::Edit => edit(&mut vault).await?,
         SecretsCommand::Rotate { name: None, dry_run, yes, .. } => {
             rotate::run(global, *dry_run, *yes, up).await?;
