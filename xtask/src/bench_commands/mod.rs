@@ -13,6 +13,7 @@ use anyhow::Context as _;
 use crate::machine::machine;
 
 const PLAN: &str = include_str!("../../../examples/crm.toml");
+const FIVE: &str = include_str!("../../../examples/quickstart.toml");
 const CRM: &str = include_str!("../../../apps/crm/apps.toml");
 const ROUNDS: usize = 3;
 /// The exit code of `status` and `alerts` if they have found something. With it, other commands
@@ -29,6 +30,9 @@ pub(crate) struct Options {
     /// Only the commands that need no platform
     #[arg(long)]
     offline: bool,
+    /// Use the quickstart's five servers: ten times the plan overloads two CPUs
+    #[arg(long, conflicts_with = "offline")]
+    five: bool,
     /// Leave the lab running, also after a failure
     #[arg(long, conflicts_with = "offline")]
     keep: bool,
@@ -43,7 +47,10 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 
     println!("Medians of {ROUNDS}, on {}.", machine()?);
     offline::run(&binary)?;
-    if options.offline { Ok(()) } else { online::run(&binary, options.keep) }
+    if options.offline {
+        return Ok(());
+    }
+    online::run(&binary, if options.five { FIVE } else { PLAN }, options.keep)
 }
 
 /// Returns a command whose keys, audit log and caches are in `dir`, beside its spec.

@@ -1,12 +1,12 @@
-//! The commands that need a platform. They run on the plan's nine servers with the CRM, and again
-//! after those have got ten times the applications and data.
+//! The commands that need a platform. They run with the CRM, and again with ten times the
+//! applications and data.
 
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::{CRM, HEAD, PLAN, median_s, seconds};
+use super::{CRM, HEAD, median_s, seconds};
 
 const DIR: &str = "target/bench-commands";
 const LAB: &str = "bench-commands";
@@ -57,7 +57,7 @@ struct Platform<'a> {
     dir: PathBuf,
 }
 
-pub(super) fn run(binary: &Path, keep: bool) -> anyhow::Result<()> {
+pub(super) fn run(binary: &Path, spec: &str, keep: bool) -> anyhow::Result<()> {
     let platform = Platform { binary, dir: std::path::absolute(DIR)? };
     // A killed benchmark leaves its lab behind.
     if platform.dir.exists() {
@@ -66,7 +66,7 @@ pub(super) fn run(binary: &Path, keep: bool) -> anyhow::Result<()> {
     }
     fs::create_dir_all(DIR)?;
 
-    let measured = platform.measure();
+    let measured = platform.measure(spec);
     if keep {
         eprintln!("To remove the lab: {:?}", platform.command("lab down"));
         return measured;
@@ -76,11 +76,11 @@ pub(super) fn run(binary: &Path, keep: bool) -> anyhow::Result<()> {
 }
 
 impl Platform<'_> {
-    fn measure(&self) -> anyhow::Result<()> {
+    fn measure(&self, spec: &str) -> anyhow::Result<()> {
         crate::run(Command::new("scripts/base-images").args(["python", "node", "nginx"]))?;
         let copy = r#"git ls-files -z apps/crm | xargs -0 cp --parents --target-directory "$0""#;
         crate::run(Command::new("sh").args(["-ec", copy, DIR]))?;
-        fs::write(self.dir.join("ennead.toml"), [PLAN, CRM].concat())?;
+        fs::write(self.dir.join("ennead.toml"), [spec, CRM].concat())?;
         for arguments in ["deploy --build-only", "lab up", "up", "deploy"] {
             self.run(arguments)?;
         }
